@@ -33,6 +33,7 @@ const PATIENCE: Duration = Duration::from_secs(90);
 pub struct Cluster {
     pub(crate) network: Network,
     pub(crate) trace: Trace,
+    pub(crate) has_regions: bool,
     /// Among them those that were replaced, and spare ones for successors.
     machines: BTreeMap<u64, Machine>,
     /// The others.
@@ -44,23 +45,24 @@ pub struct Cluster {
 
 impl Cluster {
     /// Machines 1 to `count` that never ran. With an even seed, those beyond three are further volumes of the others.
-    pub(crate) fn new(count: u64, seed: u64) -> Arc<Self> {
+    pub(crate) fn new(count: u64, has_regions: bool, seed: u64) -> Arc<Self> {
         let begun = Instant::now();
         let mut random = StdRng::seed_from_u64(seed);
         let trace = Trace::new(begun);
-        let network = Network::new(random.random(), trace.clone());
+        let network = Network::new(random.random(), has_regions, trace.clone());
         let directory = tempfile::tempdir().expect("a directory for snapshots");
         let mut machine = |id: u64| {
             // Rates may differ by less than a tenth.
             let clocks = Clocks::new(begun, random.random_range(975..1025), random.random_range(-2000..2000));
             let directory = directory.path().join(id.to_string());
             let volume_of = if seed.is_multiple_of(2) { id.saturating_sub(3) } else { 0 };
-            (id, Machine::new(id, volume_of, clocks, network.clone(), directory))
+            let locality = if has_regions { crate::regions::locality(id) } else { String::new() };
+            (id, Machine::new(id, (volume_of, locality), clocks, network.clone(), directory))
         };
         let machines = (1..=count + DAMAGED_MAX).map(&mut machine).collect();
         let members = Mutex::new((1..=count).collect());
         let (random, violations) = (Mutex::new(random), Mutex::default());
-        Arc::new(Self { network, trace, machines, members, random, violations, _directory: directory })
+        Arc::new(Self { network, trace, has_regions, machines, members, random, violations, _directory: directory })
     }
 
     /// Draws from the seed's generator.

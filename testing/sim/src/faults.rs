@@ -11,7 +11,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::{cluster::Cluster, repair};
+use crate::{cluster::Cluster, regions, repair};
 
 /// Longest time that a torn sync is waited for: an idle node syncs nothing.
 const TORN_MAX: Duration = Duration::from_secs(3);
@@ -21,7 +21,7 @@ const CHANGE_MAX: Duration = Duration::from_secs(20);
 /// Changes of placement that go with one crash and one partition.
 const CHANGES_PER_ROUND: u32 = 5;
 
-/// Starts those who make trouble, for about as long as told. Either a volume fails, or volumes are damaged.
+/// Starts those who make trouble, for about as long as told. Either a volume fails, or volumes are damaged, or regions are cut off.
 pub(crate) fn start(cluster: &Arc<Cluster>, rounds: u32, damages: bool, cuts: Vec<Bytes>) -> Vec<JoinHandle<()>> {
     let trouble =
         || Trouble { random: StdRng::seed_from_u64(cluster.random(Rng::random)), cluster: Arc::clone(cluster) };
@@ -31,6 +31,7 @@ pub(crate) fn start(cluster: &Arc<Cluster>, rounds: u32, damages: bool, cuts: Ve
         tokio::spawn(trouble().with_placement(rounds, cuts)),
         match damages {
             true => tokio::spawn(trouble().with_damage(rounds)),
+            false if cluster.has_regions => tokio::spawn(trouble().with_regions(rounds)),
             false => tokio::spawn(trouble().with_a_volume(rounds)),
         },
     ]
@@ -126,10 +127,10 @@ impl Trouble {
             let minority = self.random.random_range(1..=(ids.len() - 1) / 2);
             let (some, others) = ids.split_at(minority);
             match self.random.random_range(0..6) {
-                0 | 1 => self.cut(some, others, true),
-                2 => self.cut(some, others, false),
-                3 => self.cut(others, some, false),
-                4 => self.cut(&ids[..1], &ids[1..2], true),
+                0 | 1 => self.cluster.network.cut_apart(some, others, true),
+                2 => self.cluster.network.cut_apart(some, others, false),
+                3 => self.cluster.network.cut_apart(others, some, false),
+                4 => self.cluster.network.cut_apart(&ids[..1], &ids[1..2], true),
                 _ => {
                     let (loss, delay_ms) = (self.random.random_range(0..150), self.random.random_range(5..400));
                     self.cluster.trace.note(format_args!("the network loses {loss} of 1000 and takes {delay_ms} ms"));
@@ -143,13 +144,13 @@ impl Trouble {
         }
     }
 
-    fn cut(&self, some: &[u64], others: &[u64], both: bool) {
-        self.cluster.trace.note(format_args!("cut {some:?} > {others:?}, both ways: {both}"));
-        for (one, other) in some.iter().flat_map(|one| others.iter().map(move |other| (*one, *other))) {
-            self.cluster.network.cut(one, other);
-            if both {
-                self.cluster.network.cut(other, one);
-            }
+    /// Regions are cut off, for less or more time than a read lease lasts.
+    async fn with_regions(mut self, rounds: u32) {
+        for _ in 0..rounds {
+            self.pause(1000, 3500).await;
+            regions::cut_off(&self.cluster);
+            self.pause(200, 5000).await;
+            self.cluster.network.mend();
         }
     }
 

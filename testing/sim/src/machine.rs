@@ -99,10 +99,16 @@ pub(crate) enum Ended {
 }
 
 impl Machine {
-    pub(crate) fn new(id: u64, volume_of: u64, clocks: Arc<Clocks>, network: Network, directory: PathBuf) -> Self {
+    pub(crate) fn new(
+        id: u64,
+        (volume_of, locality): (u64, String),
+        clocks: Arc<Clocks>,
+        network: Network,
+        directory: PathBuf,
+    ) -> Self {
         let state = State { disk: Disk::default(), engine: Arc::default(), life: None };
         let (rpc_addr, store) = (format!("node{id}"), format!("store{id}"));
-        let record = Mutex::new(NodeRecord { id, volume_of, rpc_addr, store, ..NodeRecord::default() });
+        let record = Mutex::new(NodeRecord { id, volume_of, locality, rpc_addr, store, ..NodeRecord::default() });
         Self { id, record, clocks, identity: Arc::default(), network, directory, state: Mutex::new(state) }
     }
 

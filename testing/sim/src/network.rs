@@ -19,7 +19,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use crate::{describe, trace::Trace};
+use crate::{describe, regions, trace::Trace};
 
 /// Delay of a network that does not misbehave.
 const DELAY_MAX: Duration = Duration::from_millis(2);
@@ -55,6 +55,7 @@ struct State {
     /// Messages lost in a thousand.
     loss: u32,
     delay_max: Duration,
+    has_regions: bool,
     queues: BTreeMap<(u64, u64), mpsc::UnboundedSender<Delivery>>,
     /// When a node heard of another, and of which life.
     heard: BTreeMap<(u64, u64), (u64, Instant)>,
@@ -85,10 +86,10 @@ pub(crate) enum Lost {
 }
 
 impl Network {
-    pub(crate) fn new(seed: u64, trace: Trace) -> Self {
+    pub(crate) fn new(seed: u64, has_regions: bool, trace: Trace) -> Self {
         let (ports, cut, queues, heard) = Default::default();
         let random = StdRng::seed_from_u64(seed);
-        let state = State { random, ports, cut, loss: 0, delay_max: DELAY_MAX, queues, heard };
+        let state = State { random, ports, cut, loss: 0, delay_max: DELAY_MAX, has_regions, queues, heard };
         Self { state: Arc::new(Mutex::new(state)), trace }
     }
 
@@ -100,9 +101,12 @@ impl Network {
         self.state.lock().ports.remove(&node);
     }
 
-    /// Cuts the way from one node to another.
-    pub(crate) fn cut(&self, from: u64, to: u64) {
-        self.state.lock().cut.insert((from, to));
+    /// Cuts the ways from some nodes to others, and perhaps back.
+    pub(crate) fn cut_apart(&self, some: &[u64], others: &[u64], both: bool) {
+        self.trace.note(format_args!("cut {some:?} > {others:?}, both ways: {both}"));
+        for (one, other) in some.iter().flat_map(|one| others.iter().map(move |other| (*one, *other))) {
+            self.state.lock().cut.extend([(one, other)].into_iter().chain(both.then_some((other, one))));
+        }
     }
 
     /// Mends every cut.
@@ -137,7 +141,7 @@ impl Network {
 
     fn fate(&self, from: u64, to: u64) -> Fate {
         let mut state = self.state.lock();
-        let delay = state.delay();
+        let delay = state.delay(from, to);
         let lost = state.random.random_range(0..1000) < state.loss;
         let Some(port) = state.ports.get(&to).cloned() else { return Fate::Refused };
         if lost || state.cut.contains(&(from, to)) { Fate::Lost } else { Fate::Arrives(delay, port) }
@@ -146,7 +150,7 @@ impl Network {
     /// How long an answer takes; `None` if it is lost.
     fn way_back(&self, from: u64, to: u64) -> Option<Duration> {
         let mut state = self.state.lock();
-        let delay = state.delay();
+        let delay = state.delay(from, to);
         let lost = state.random.random_range(0..1000) < state.loss;
         (!lost && !state.cut.contains(&(from, to)) && !state.cut.contains(&(to, from))).then_some(delay)
     }
@@ -268,10 +272,12 @@ impl Network {
 }
 
 impl State {
-    fn delay(&mut self) -> Duration {
+    fn delay(&mut self, from: u64, to: u64) -> Duration {
         let max = self.delay_max.as_micros() as u64;
         // Mostly short, sometimes long.
         let bound = if self.random.random_ratio(1, 8) { max } else { max / 8 };
-        Duration::from_micros(self.random.random_range(50..=bound.max(100)))
+        let distance =
+            if self.has_regions && regions::of(from) != regions::of(to) { regions::DELAY } else { Duration::ZERO };
+        distance + Duration::from_micros(self.random.random_range(50..=bound.max(100)))
     }
 }

@@ -26,6 +26,8 @@ const SEEDS_OF_THREE: u64 = 1000;
 pub trait Workloads: Sized {
     /// Whether volumes are also damaged and repaired. The check of a repair has to know which keys are never reclaimed.
     const DAMAGES: bool;
+    /// Whether the machines are in three regions.
+    const REGIONS: bool = false;
     /// The stack that they need.
     const STACK_BYTES: usize;
 
@@ -37,6 +39,11 @@ pub trait Workloads: Sized {
 
     /// Starts the clients.
     fn start(&self) -> Vec<JoinHandle<()>>;
+
+    /// Checks what needs working clients and no other fault than its own.
+    fn before_faults(&self, _cluster: &Arc<Cluster>) -> impl Future<Output = ()> {
+        async {}
+    }
 
     /// Notes what is wrong once they have ended. Answers how many operations were acknowledged, and how many there were.
     fn check(&self, cluster: &Arc<Cluster>) -> impl Future<Output = (usize, usize)>;
@@ -69,7 +76,7 @@ pub(crate) fn simulate<W: Workloads>(seed: u64, runtime: fn() -> Runtime) -> Rep
 }
 
 async fn run<W: Workloads>(seed: u64) -> Report {
-    let cluster = Cluster::new(if seed < SEEDS_OF_THREE { 3 } else { 3 + seed % 3 }, seed);
+    let cluster = Cluster::new(if seed < SEEDS_OF_THREE { 3 } else { 3 + seed % 3 }, W::REGIONS, seed);
     // Not before: the names of temporary files are seeded by the clock, and those of two processes would collide.
     let _time = Simulated::begin();
     let chance = |times, of| cluster.random(|random| random.random_ratio(times, of));
@@ -88,6 +95,7 @@ async fn run<W: Workloads>(seed: u64) -> Report {
         cluster.until("every shard has its replicas", || is_replicated(&cluster)).await;
     }
     let (replicas, clients) = (check::replicas(&cluster), workloads.start());
+    Box::pin(workloads.before_faults(&cluster)).await;
     let rounds = cluster.random(|random| random.random_range(1..=3));
     let damages = W::DAMAGES && is_redundant && chance(1, 3);
     join_all(faults::start(&cluster, rounds, damages, workloads.cuts())).await;

@@ -41,9 +41,15 @@ fn acknowledged<T>(history: &[Operation<T>]) -> usize {
     history.iter().filter(|operation| operation.outcome == Outcome::Ok).count()
 }
 
-fn new_run<T>(cluster: &Arc<Cluster>, stop: &Arc<AtomicBool>, begun: Instant) -> Run<T> {
+pub(super) fn new_run<T>(cluster: &Arc<Cluster>, stop: &Arc<AtomicBool>, begun: Instant) -> Run<T> {
     let isolation = ISOLATIONS[cluster.random(|random| random.random_range(0..ISOLATIONS.len()))];
-    Run { cluster: Arc::clone(cluster), history: History::new(begun), stop: Arc::clone(stop), isolation }
+    Run {
+        cluster: Arc::clone(cluster),
+        history: History::new(begun),
+        stop: Arc::clone(stop),
+        isolation,
+        pause_max_ms: workload::PAUSE_MAX_MS,
+    }
 }
 
 impl Workloads for KeyValueWorkloads {
@@ -99,15 +105,24 @@ impl Workloads for KeyValueWorkloads {
             workload::storage::audit(&self.reclaim, node, &in_use).await;
         }
         self.feed.audit(cluster.ids()[0]).await;
-        let note = |workload: &str, found: Vec<Violation>| {
-            found.into_iter().for_each(|violation| cluster.violation(format!("{workload}: {violation}")));
-        };
-        let (transfers, lists) = (self.bank.history.take(), self.append.history.take());
-        let registers = self.register.history.take();
-        note("bank", bank::check(&transfers, &books));
-        note("append", append::check(&lists, self.append.isolation));
-        note("register", register::check(&registers));
-        let counts = [acknowledged(&transfers), acknowledged(&lists), acknowledged(&registers)];
-        (counts.iter().sum(), transfers.len() + lists.len() + registers.len())
+        check_histories((&self.bank, &books), &self.append, &self.register)
     }
+}
+
+/// Notes what is wrong with them, and counts the operations as [`Workloads::check`] does.
+pub(super) fn check_histories(
+    (bank, books): (&Run<chaos::workload::bank::Action>, &[chaos::workload::bank::Books]),
+    append: &Run<append::Txn>,
+    register: &Run<(i64, register::Call)>,
+) -> (usize, usize) {
+    let note = |workload: &str, found: Vec<Violation>| {
+        found.into_iter().for_each(|violation| bank.cluster.violation(format!("{workload}: {violation}")));
+    };
+    let (transfers, lists) = (bank.history.take(), append.history.take());
+    let registers = register.history.take();
+    note("bank", bank::check(&transfers, books));
+    note("append", append::check(&lists, append.isolation));
+    note("register", register::check(&registers));
+    let counts = [acknowledged(&transfers), acknowledged(&lists), acknowledged(&registers)];
+    (counts.iter().sum(), transfers.len() + lists.len() + registers.len())
 }

@@ -17,7 +17,7 @@ use kv::{Client, Txn};
 use rand::{Rng, rngs::StdRng};
 use tokio::task::JoinHandle;
 
-use super::{Run, Worker, begin, finish, insist, key, lock_rows, outcome, snapshot, write};
+use super::{Run, Worker, begin, finish, insist, key, lock_rows, outcome, snapshot, start_reading, write};
 
 /// Lists by number.
 pub(super) const TABLE: u32 = 102;
@@ -84,7 +84,7 @@ async fn carry_out(txn: &mut Txn, mut ops: Ops) -> kv::Result<Ops> {
                 write(txn, row, [&old[..], &value.to_be_bytes()].concat().into()).await?;
             }
             Op::Read(list, values) => {
-                txn.start_statement();
+                start_reading(txn, TABLE);
                 let value = txn.get(&[list_key(*list)]).await?.swap_remove(0);
                 *values = parse(&value.unwrap_or_default());
             }

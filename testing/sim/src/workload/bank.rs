@@ -14,7 +14,7 @@ use kv::{Client, PipelinedFlushes, Txn, TxnOptions};
 use rand::Rng;
 use tokio::task::JoinHandle;
 
-use super::{Failure, Run, Worker, begin, finish, insert, insist, key, lock_rows, outcome, snapshot};
+use super::{Failure, Run, Worker, begin, finish, insert, insist, key, lock_rows, outcome, snapshot, start_reading};
 
 /// Balances by account.
 pub(super) const TABLE: u32 = 100;
@@ -116,7 +116,8 @@ async fn read(mut worker: Worker<Action>) {
 
 /// Adds everything up in one snapshot.
 async fn look(client: Client, times: u32) -> Result<Vec<(i64, i64)>, Failure> {
-    let mut txn = snapshot(&client);
+    let mut txn = if client.regions().are_several() { client.begin(TxnOptions::default()) } else { snapshot(&client) };
+    start_reading(&mut txn, TABLE);
     let mut sums = Vec::new();
     for _ in 0..times {
         let rows = txn.scan_all(key(TABLE, &[]), key(TABLE + 1, &[])).await.map_err(Failure::Statement)?;

@@ -5,6 +5,7 @@ pub(crate) mod append;
 pub(crate) mod bank;
 pub(crate) mod feed;
 pub(crate) mod migrations;
+pub(crate) mod regional;
 pub(crate) mod register;
 pub(crate) mod storage;
 pub(crate) mod tables;
@@ -37,7 +38,7 @@ const OPERATION_MAX: Duration = Duration::from_secs(120);
 const LOCK: RowLock = RowLock { mode: LockMode::Update, wait: WaitPolicy::Block, timeout_ms: 3000 };
 /// One transaction in so many writes as large ones do: before its commit, and new rows without locking them first.
 const LARGE_IN: u32 = 4;
-/// Longest pause of a client between operations.
+/// The usual [`Run::pause_max_ms`].
 const PAUSE_MAX_MS: u64 = 400;
 
 /// What all clients of a workload share.
@@ -46,12 +47,14 @@ pub(crate) struct Run<T> {
     pub(crate) history: History<T>,
     pub(crate) stop: Arc<AtomicBool>,
     pub(crate) isolation: Isolation,
+    /// Longest pause of a client between operations.
+    pause_max_ms: u64,
 }
 
 impl<T> Clone for Run<T> {
     fn clone(&self) -> Self {
         let (cluster, stop) = (Arc::clone(&self.cluster), Arc::clone(&self.stop));
-        Self { cluster, history: self.history.clone(), stop, isolation: self.isolation }
+        Self { cluster, history: self.history.clone(), stop, ..*self }
     }
 }
 
@@ -112,7 +115,7 @@ impl<T> Worker<T> {
 
     /// Pauses; answers whether to go on.
     async fn goes_on(&mut self) -> bool {
-        self.goes_on_within(PAUSE_MAX_MS).await
+        self.goes_on_within(self.run.pause_max_ms).await
     }
 
     /// The same with a pause of another length.
@@ -198,6 +201,14 @@ fn snapshot(client: &Client) -> Txn {
     client.begin(TxnOptions { isolation: kv::Isolation::RepeatableRead, read_only: true })
 }
 
+/// Starts a statement that reads one table. Among regions it may take a local snapshot.
+fn start_reading(txn: &mut Txn, table: u32) {
+    txn.start_statement();
+    if txn.client().regions().are_several() {
+        txn.begin_scope(vec![proto::kv::Span { start: key(table, &[]), end: key(table + 1, &[]) }]);
+    }
+}
+
 /// Ends a transaction after its statements, by a rollback if the client wants that.
 async fn finish_or_roll_back<T>(txn: Txn, statements: kv::Result<T>, rolls_back: bool) -> Result<T, Failure> {
     if rolls_back && statements.is_ok() {
@@ -220,7 +231,7 @@ async fn finish<T>(txn: Txn, statements: Result<T, kv::Error>) -> Result<T, Fail
 
 /// Locks rows as an UPDATE of the transaction's isolation level does; answers their values.
 async fn lock_rows(txn: &mut Txn, keys: &[Bytes]) -> kv::Result<Vec<Option<Bytes>>> {
-    txn.start_statement();
+    start_reading(txn, proto::table_id(&keys[0]).expect("a row's key"));
     txn.snapshot().await?;
     if txn.isolation() == kv::Isolation::ReadCommitted {
         // Newer rows are what it updates.
