@@ -107,6 +107,8 @@ def test_the_chart_makes_a_cluster(containers):
 
     def create(name):
         variables = {each["name"]: each.get("value", "").replace("$(POD_NAME)", name) for each in pod["env"]}
+        zone = {"fieldRef": {"fieldPath": "metadata.labels['topology.kubernetes.io/zone']"}}
+        variables |= {each["name"]: name for each in pod["env"] if each.get("valueFrom") == zone}
         volumes = {"data": containers.volume(name), "certs": certs}
         mounts = {mount["mountPath"]: volumes[mount["name"]] for mount in pod["volumeMounts"]}
         return containers.create(f"{name}.{domain}", mounts, variables | {"SHARDDB_PASSWORD": PASSWORD})
@@ -117,3 +119,5 @@ def test_the_chart_makes_a_cluster(containers):
     # At the pod's address, as the kubelet asks.
     check = " && ".join(f'curl -fs "http://$SHARDDB_HOST:{ports[probe["port"]]}{probe["path"]}"' for probe in probes)
     check_cluster(nodes, pod["command"] + pod["args"], ["sh", "-c", check])
+    first, localities = f"db-0.{domain}", "SELECT string_agg(DISTINCT locality, ' ' ORDER BY locality) FROM sharddb.nodes"
+    assert sql(nodes[first], first, localities) == "zone=db-0 zone=db-1 zone=db-2"

@@ -46,6 +46,10 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            {{- range list "region" "zone" }}
+            - name: SHARDDB_{{ upper . }}
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/{{ . }}']"}}
+            {{- end }}
             - {name: SHARDDB_HOST, value: "$(POD_NAME).{{ include "sharddb.domain" . }}"}
             - {name: SHARDDB_PEERS, value: "{{ include "sharddb.peers" . }}"}
             - {name: SHARDDB_CERTS_DIR, value: /certs}
