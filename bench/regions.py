@@ -15,6 +15,8 @@ import psycopg
 from servers import BINARY, Server, eventually
 
 FAR_SECONDS, RUNS, RESUMPTION_SECONDS_MAX = 0.06, 21, 10
+# A change of a table or a move of its shard ends its leases until their next renewal.
+RENEWAL_SECONDS = 2
 HOME = "region = sharddb_region()"
 INSERT = "INSERT INTO visits (id, page) VALUES ({new}, '/')"
 TRANSFER = "UPDATE wide SET n = n - 1 WHERE id = 1; UPDATE wide SET n = n + 1 WHERE id = 2"
@@ -89,6 +91,7 @@ def main() -> int:
             home[0].sql(statement)
         is_busy = "SELECT count(*) FROM sharddb.jobs WHERE state = 'running'"
         eventually("the placement", lambda: not nodes[0].value(MISPLACED) and not nodes[0].value(is_busy))
+        time.sleep(RENEWAL_SECONDS)
         print("median at the slowest of the region's three nodes")
         connections = [node.connect() for node in home]
         for name, budget, text in SHAPES:
