@@ -16,7 +16,7 @@ use proto::{
 };
 use raft::RaftHost;
 use shard::Node;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use crate::Peers;
 
@@ -103,6 +103,7 @@ impl HeartbeatSource for NodeHeartbeat {
         }
         self.node.set_shard_max_bytes(answer.shard_max_bytes);
         NonZeroU64::new(answer.shard_move_rate).into_iter().for_each(|rate| self.raft.throttle_snapshots(rate));
+        refresh_unleased_leaders(&self.client);
         kv::ReadLeases::renew(&self.client, NodeId(self.record.id));
         let mut heard = self.heard.lock();
         if heard.ranges != answer.ranges_version {
@@ -117,6 +118,19 @@ impl HeartbeatSource for NodeHeartbeat {
             heard.meta_members.clone_from(&answer.meta_members);
             tokio::spawn(find_nodes(self.clone(), Arc::clone(peers)));
         }
+    }
+}
+
+/// No lease is asked of a leader that seems to be in this region. If it has left, only the next read would find that out.
+fn refresh_unleased_leaders(client: &Client) {
+    if !client.regions().are_several() {
+        return;
+    }
+    let map = client.ranges();
+    for route in map.all().filter(|route| route.has_read_leases && client.read_leases().replica(route).is_none()) {
+        let (client, shard) = (client.clone(), route.shard);
+        // After a failure the next heartbeat asks again.
+        tokio::spawn(timeout(proto::kv::READ_LEASE_TIME, async move { client.shard_at_leader(shard).await }));
     }
 }
 
