@@ -1,0 +1,68 @@
+"""The freedom that PostgreSQL has: where rows lie in a heap, and how a plan scans and joins them."""
+
+from dataclasses import dataclass
+from random import Random
+
+# Deletes the rows of each table and inserts them again, with triggers and rules off. That would disarm the deferred events
+# and the cursors that refer to them, so a table that has any is left alone unless the caller insists. ALTER TABLE tells which.
+LAY_OUT = """
+CREATE FUNCTION public.lay_out(guide text[], rest text, insist boolean) RETURNS text LANGUAGE plpgsql SECURITY DEFINER
+SET session_replication_role = replica AS $$
+DECLARE
+    t record;
+    keys text[] := ARRAY(SELECT substring(entry FROM '^[^,]*') FROM unnest(guide) entry);
+BEGIN
+    FOR t IN
+        SELECT relname, string_agg(attname, ', ' ORDER BY attnum) AS columns,
+            (SELECT '(x).' || string_agg(attname, ', (x).' ORDER BY attname) FROM pg_attribute, pg_index
+             WHERE attrelid = c.oid AND indrelid = c.oid AND indisprimary AND attnum = ANY (indkey)) AS key
+        FROM pg_class c JOIN pg_attribute ON attrelid = c.oid AND attnum > 0 AND NOT attisdropped AND attgenerated = ''
+        WHERE relnamespace = 'app'::regnamespace AND relkind = 'r' AND relname <> 'log' GROUP BY c.oid, relname
+    LOOP
+        BEGIN
+            IF NOT insist THEN EXECUTE format('ALTER TABLE ONLY %I SET WITHOUT OIDS', t.relname); END IF;
+            EXECUTE format(
+                'WITH d AS (DELETE FROM ONLY %1$I x RETURNING x) INSERT INTO %1$I (%2$s) OVERRIDING SYSTEM VALUE SELECT %2$s FROM ('
+                'SELECT (x).* FROM d ORDER BY coalesce(array_position($1, %1$L || x::text), '
+                'array_position($2, %1$L || split_part(x::text, '','', 1))), %3$s) sorted',
+                t.relname, t.columns,
+                CASE rest WHEN 'key' THEN coalesce(t.key, 'x') WHEN 'reversed' THEN 'x DESC' ELSE 'random()' END) USING guide, keys;
+        EXCEPTION WHEN object_in_use THEN
+        END;
+    END LOOP;
+    RETURN 'laid out';
+END $$
+"""
+LAID_OUT = (("laid out",),)
+# The methods that are turned off. A sequential scan follows the heap, and an index scan the key whatever has been updated.
+SCANS = [("indexscan", "bitmapscan"), ("seqscan", "bitmapscan")]
+JOINS = [("mergejoin", "nestloop"), ("hashjoin", "mergejoin"), ("hashjoin", "nestloop"), ()]
+METHODS = ["indexscan", "bitmapscan", "seqscan", "mergejoin", "nestloop", "hashjoin", "hashagg"]
+
+
+@dataclass(frozen=True)
+class Order:
+    # Rows, each after the name of its table, that are to come first and in this order.
+    guide: tuple[str, ...] = ()
+    # The order of the others: "key", "reversed" or "random".
+    rest: str = "key"
+    disabled: tuple[str, ...] = SCANS[0]
+    # Chooses the random order, that of VALUES lists in joins, and the spelling of variants. 0 leaves the text as it is.
+    seed: int = 0
+    insists: bool = False
+
+    def call(self) -> str:
+        guide = ", ".join("'" + row.replace("'", "''") + "'" for row in self.guide)
+        return f"lay_out(ARRAY[{guide}]::text[], '{self.rest}', {self.insists})"
+
+    def preparation(self) -> str:
+        settings = "".join(f"SET enable_{method} = {method not in self.disabled}; " for method in METHODS)
+        return f"RESET ALL; SELECT setseed({Random(self.seed).random()}); SELECT {self.call()}; {settings} DISCARD PLANS"
+
+
+def random_methods(random: Random) -> tuple[str, ...]:
+    return (*random.choice([SCANS[0], *SCANS]), *random.choice(JOINS), *random.choice([(), ("hashagg",)]))
+
+
+def random_order(random: Random) -> Order:
+    return Order((), "random", random_methods(random), random.randrange(1, 1 << 30))
