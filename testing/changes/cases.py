@@ -1,4 +1,4 @@
-"""The case of a seed: a schema that it shares with its neighbours, and rows and a script of its own."""
+"""The case of a seed: a schema and rows that it shares with its neighbours, and a script of its own."""
 
 from dataclasses import replace
 from functools import lru_cache
@@ -13,6 +13,8 @@ from tables import rows
 
 # Creating a schema costs as much as ten to twenty scripts.
 SCRIPTS_PER_SCHEMA = 40
+# Loading all rows costs half as much as a script.
+SCRIPTS_PER_LOAD = 5
 
 
 # One for each job.
@@ -25,7 +27,7 @@ def case_of(seed: int) -> Case:
     schema, random = schema_of(seed // SCRIPTS_PER_SCHEMA), Random(f"script {seed}")
     # DDL that commits spoils the schema for other scripts, so only a schema's last script has any.
     script = Script(schema, random, commits_ddl=(seed + 1) % SCRIPTS_PER_SCHEMA == 0)
-    return Case(tuple(schema.definitions), rows(schema.tables, random), tuple(script.steps))
+    return Case(tuple(schema.definitions), rows(schema.tables, Random(f"rows {seed // SCRIPTS_PER_LOAD}")), tuple(script.steps))
 
 
 def control(sql: str) -> Step:

@@ -22,19 +22,20 @@ from connection import SUCCESS, Refused
 from databases import SELF_CHECK, SHARDDB_MODES, Databases, databases
 from features import MEETINGS_MIN, Coverage, F
 from judge import REPLAYS_MAX, Agreement, Difference, Judge
-from model import Case
+from model import Case, family
 from shrink import Shrinker, reproduction
 
 # Most tries of the shrinker keep the difference, and so use all their replays.
-SHRINKING_REPLAYS = 16
+SHRINKING_REPLAYS = 4
 SEEDS_SHOWN = 8
+UNDEFINED = {"42P01", "42703", "42704", "42883"}
 
 
 def changes_of(judge: Judge) -> list[frozenset[F]]:
     """The features of each statement whose table PostgreSQL has changed."""
     found = []
     for step, before, after in zip(judge.case.steps, judge.expected, judge.expected[1:], strict=False):
-        changed = {row[:2] for row in set(before.state.rows) ^ set(after.state.rows)} if after.sqlstate == SUCCESS else set()
+        changed = {family(row) for row in set(before.state.rows) ^ set(after.state.rows)} if after.sqlstate == SUCCESS else set()
         found += [write.features for write in step.writes if write.table in changed]
     return found
 
@@ -42,7 +43,11 @@ def changes_of(judge: Judge) -> list[frozenset[F]]:
 def shrunk(servers: Databases, case: Case, mode: str, seed: int, difference: Difference) -> tuple[Case, Difference]:
     def difference_of(candidate: Case, replays: int) -> Difference | None:
         try:
-            verdict = servers.verdict(servers.judge(candidate, replays), mode, seed)
+            judge = servers.judge(candidate, replays)
+            # Asking PostgreSQL alone finds the many tries that leave the step without something that it names.
+            if difference.expected and judge.expected[-1].sqlstate in UNDEFINED - {difference.expected.sqlstate}:
+                return None
+            verdict = servers.verdict(judge, mode, seed)
         except Refused:
             return None
         return verdict if isinstance(verdict, Difference) and verdict.what == difference.what else None
@@ -95,8 +100,8 @@ class Run:
 
     def report(self, servers: Databases, judge: Judge, mode: str, seed: int, difference: Difference) -> None:
         options, case = self.options, judge.case
-        kind = case.steps[difference.step - 1].kind if difference.step and difference.got else "schema"
-        signature = f"{mode}, {kind}: {difference.what}"
+        kind = case.steps[difference.step - 1].kind if difference.step else "schema"
+        signature = f"{mode}{f', {kind}' * (not difference.names_cause)}: {difference.what}"
         with self.lock:
             self.differences[signature].append(seed)
             is_shown = len(self.differences[signature]) <= options.examples

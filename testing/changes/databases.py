@@ -2,6 +2,7 @@
 
 import io
 import os
+import re
 import subprocess
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, redirect_stdout
@@ -9,7 +10,7 @@ from random import Random
 
 import psycopg
 import servers
-from connection import Lost, Refused
+from connection import SUCCESS, Connection, Lost, Refused
 from judge import REPLAYS_MAX, Agreement, Difference, Judge
 from model import ROLES, Case
 from orders import LAY_OUT, random_order
@@ -19,7 +20,19 @@ SHARDDB_MODES = ["plain", "sharded", "shortcuts", "thresholds"]
 # Checks the judge: a second database of PostgreSQL, with random physical orders and plans, must never be found to differ.
 SELF_CHECK = "postgresql"
 SHARDING = "SET sharddb.default_shards = 3"
-SHORTCUTS = "SELECT unnest(enumvals) FROM pg_settings WHERE name = 'sharddb.disabled_shortcuts'"
+SHORTCUTS = [
+    "batches",
+    "table_scan",
+    "partial_rows",
+    "prefetch",
+    "early_checks",
+    "child_search",
+    "bulk_writes",
+    "deferred_inserts",
+    "dequeue",
+]
+# For a mode, its setting and the values from which a seed chooses.
+SETTINGS = {"shortcuts": ("sharddb.disabled_shortcuts", [*SHORTCUTS, *["all"] * 4]), "thresholds": ("sharddb.small_thresholds", ["on"])}
 POSTGRESQL_SETTINGS = "-c fsync=off -c synchronous_commit=off -c full_page_writes=off -c jit=off -c log_min_messages=fatal"
 # A foreign key's triggers fire in the order of their names, which end in an OID. From here on all OIDs have ten digits.
 FIRST_OID = 1_000_000_000
@@ -37,6 +50,15 @@ def new_database(server: servers.Server, name: str, *settings: str) -> str:
     for setting in ("search_path = app, public", *settings):
         server.sql(f"ALTER DATABASE {name} SET {setting}")
     return server.url(name)
+
+
+def require_setting(connection: Connection, mode: str) -> None:
+    """A server may take any value for a dotted name that it does not know, so it must also refuse a wrong one."""
+    name, values = SETTINGS[mode]
+    for value in [*values, "no such value"]:
+        if (connection.simple(f"SET {name} = '{value}'")[-1].sqlstate == SUCCESS) != (value in values):
+            raise SystemExit(f"the mode `{mode}` needs {name}, but the server {'refuses' if value in values else 'takes'} '{value}' for it")
+    connection.must("RESET ALL")
 
 
 class Databases:
@@ -57,11 +79,8 @@ class Databases:
             plain = Player(new_database(nodes[-1], "plain", *settings), False)
             self.players |= dict.fromkeys(SHARDDB_MODES, plain)
             self.players["sharded"] = Player(new_database(nodes[-1], "sharded", *settings), False, SHARDING)
-        self.shortcuts = [name for (name,) in nodes[-1].sql(SHORTCUTS) if name != "all"] if "shortcuts" in modes else []
-        if "shortcuts" in modes and not self.shortcuts:
-            raise SystemExit("this server lists no values of sharddb.disabled_shortcuts; leave out the mode `shortcuts`")
-        if "thresholds" in modes:
-            nodes[-1].sql("SHOW sharddb.small_thresholds")
+        for mode in SETTINGS.keys() & modes:
+            require_setting(self.players[mode].connection, mode)
 
     def on_postgresql(self, server: servers.Server, name: str) -> Player:
         # The shrinker can make a trigger recurse without end.
@@ -70,10 +89,10 @@ class Databases:
         return player
 
     def settings(self, mode: str, seed: int) -> str:
-        if mode == "shortcuts":
-            random = Random(f"shortcuts {seed}")
-            return f"SET sharddb.disabled_shortcuts = '{'all' if random.random() < 0.3 else random.choice(self.shortcuts)}'"
-        return "SET sharddb.small_thresholds = on" if mode == "thresholds" else ""
+        if mode not in SETTINGS:
+            return ""
+        name, values = SETTINGS[mode]
+        return f"SET {name} = '{Random(f'{mode} {seed}').choice(values)}'"
 
     def judge(self, case: Case, replays: int = REPLAYS_MAX) -> Judge:
         return Judge(self.postgresql, case, replays)
@@ -84,22 +103,21 @@ class Databases:
         try:
             got = player.play(case, self.settings(mode, seed), {number: random_order(random) for number in perturbed})
         except Refused as error:
-            what = f"{error.sqlstate} in a definition, in loading rows or in reading them"
-            player.built = player.built if player.refused else None
-            return Difference(len(case.steps), what, message=error.message)
+            what = f"{error.sqlstate} in {'reading the state' if player.reached else 'a definition or in loading the rows'}"
+            return Difference(player.reached, what, message=error.message)
         except (Lost, psycopg.OperationalError) as error:
-            return Difference(len(case.steps), "the connection is lost", message=f"{error}\n{self.restart()}")
+            panics = [panic for node in self.nodes for panic in re.findall(r"panicked at (\S+)\n(.*)", node.log.read_text())]
+            self.restart()
+            what = f"the connection is lost{f' (panic at {panics[0][0]})' if panics else ''}"
+            return Difference(player.reached, what, message=panics[0][1] if panics else str(error))
         return judge.verdict(got)
 
-    def restart(self) -> str:
-        """Returns the ends of the nodes' logs."""
-        logs = "\n".join(node.log.read_text()[-1500:] for node in self.nodes)
+    def restart(self) -> None:
         for node in self.nodes:
             node.kill()
             node.start()
         for player in set(self.players.values()):
             player.reconnect()
-        return logs
 
 
 @contextmanager

@@ -39,6 +39,11 @@ class Difference:
     got: Outcome | None = None
     message: str = ""
 
+    @property
+    def names_cause(self) -> bool:
+        """Whether `what` quotes the server, so that the kind of the step is not needed to tell differences apart."""
+        return self.what.endswith(")")
+
 
 def is_same(expected: Outcome, got: Outcome) -> bool:
     return expected == got and got.leaked <= expected.leaked
@@ -86,8 +91,8 @@ def disagreement(seen: list[Outcome], got: Outcome) -> str:
     alike = [outcome for outcome in seen if outcome.sqlstate == got.sqlstate]
     if not alike:
         is_vague = got.sqlstate[:2] in ("0A", "42", "XX") and got.sqlstate != "42501"
-        message = re.sub(r'"[^"]*"|\d+', "_", got.error.split("\n")[0])[:70]
-        return f"{got.sqlstate}{f' ({message})' * is_vague} where PostgreSQL has {seen[0].sqlstate}"
+        message = re.sub(r'"[^"]*"|\d+', "_", got.error.split("\n")[0])[:90]
+        return f"{got.sqlstate} ({message})" if is_vague else f"{got.sqlstate} where PostgreSQL has {seen[0].sqlstate}"
     own, (first, *others) = facts(got), [facts(outcome) for outcome in dict.fromkeys(alike)]
     wrong = set()
     for key in own.keys() | first.keys():

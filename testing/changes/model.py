@@ -15,6 +15,11 @@ SECRET = "secret_"
 BEFORE_STATEMENT = "before statement "
 
 
+def family(name: str) -> str:
+    """What a table shares with its partitions and children, given its name or a row that begins with it."""
+    return name[:2]
+
+
 @dataclass(frozen=True)
 class Definition:
     sql: str

@@ -1,6 +1,7 @@
 """Plays a case in one database of one server, and records the outcome of each step."""
 
 import re
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import groupby
@@ -8,12 +9,12 @@ from random import Random
 
 from connection import SUCCESS, Answer, Connection, Parameters, Refused
 from markup import literal, render
-from model import BEFORE_STATEMENT, EXTENSIONS, ROLES, SECRET, SEQUENCE_START, Case, Definition, Protocol, Row, Step
+from model import BEFORE_STATEMENT, EXTENSIONS, ROLES, SECRET, SEQUENCE_START, Case, Definition, Protocol, Row, Step, family
 from orders import LAID_OUT, Order
 
 RELATIONS = "SELECT relname, relkind FROM pg_class WHERE relnamespace = 'app'::regnamespace AND relkind IN ('r', 'S') ORDER BY 1"
 # The state is not read after these, so that a statement can also be the first of its transaction or savepoint.
-CHANGE_NOTHING = ("BEGIN", "SAVEPOINT s", "SET CONSTRAINTS ALL DEFERRED", "CLOSE")
+CHANGE_NOTHING = ("BEGIN", "SAVEPOINT s", "SET CONSTRAINTS ALL DEFERRED", "DECLARE", "CLOSE")
 
 
 @dataclass(frozen=True)
@@ -74,7 +75,7 @@ class Player:
         self.loaded: tuple[tuple[Row, ...], State] | None = None
         self.tables: list[str] = []
         self.sequences: list[str] = []
-        self.state, self.last_entry = State(), 0
+        self.state, self.last_entry, self.reached = State(), 0, 0
         for name in EXTENSIONS:
             self.connection.must(f"CREATE EXTENSION IF NOT EXISTS {name} SCHEMA public")
 
@@ -85,10 +86,14 @@ class Player:
     def build(self, definitions: tuple[Definition, ...]) -> dict[Definition, Refused]:
         if self.built == definitions:
             return self.refused
-        self.reconnect()
+        # A new session keeps earlier schemas from affecting this one. PostgreSQL would take long to fill its caches again.
+        if not self.is_postgresql:
+            self.reconnect()
+        self.built = None
         must = self.connection.must
         must("DROP SCHEMA IF EXISTS app CASCADE")
         must(f"CREATE SCHEMA app; GRANT USAGE ON SCHEMA app TO {', '.join(ROLES)}")
+        self.connection.forget_prepared()
         self.refused, self.loaded = {}, None
         if self.creation:
             must(self.creation)
@@ -114,14 +119,23 @@ class Player:
         return [f"SELECT {calls}"] if calls else []
 
     def load(self, rows: tuple[Row, ...]) -> Outcome:
-        # A replay on PostgreSQL must also begin with the same heap.
-        if self.is_postgresql or self.loaded != (rows, self.state):
-            deletes = [f"DELETE FROM ONLY {table}" for table in self.tables]
-            loading = ["SET LOCAL session_replication_role = replica", *deletes, *inserts(rows), *self.restart_sequences()]
-            self.loaded = None
-            self.connection.must("; ".join(loading))
+        # A replay on PostgreSQL must begin with the same heap. Otherwise only what the last script has changed is loaded again.
+        known = self.loaded[1] if self.loaded and self.loaded[0] == rows and not self.is_postgresql else None
+        changed = {family(name) for name in self.tables}
+        if known:
+            before, now = Counter(known.rows), Counter(self.state.rows)
+            changed = {family(row) for row in (before - now) + (now - before)} | ({family("log")} if self.state.log_length else set())
+        statements = [f"DELETE FROM ONLY {table}" for table in self.tables if family(table) in changed]
+        statements += inserts([row for row in rows if family(row.table) in changed])
+        statements += [] if known and known.sequences == self.state.sequences else self.restart_sequences()
+        self.loaded = None
+        if statements:
+            self.connection.must("; ".join(["SET LOCAL session_replication_role = replica", *statements]))
+        if known:
+            self.state, self.last_entry = known, 0
+        else:
             self.read_state()
-            self.loaded = rows, self.state
+        self.loaded = rows, self.state
         return Outcome((), self.state)
 
     def read_state(self) -> tuple[str, ...]:
@@ -140,6 +154,7 @@ class Player:
         self, case: Case, settings: str = "", orders: Mapping[int, Order] = {}, goes_on: Callable[[int, Outcome], bool] | None = None
     ) -> list[Outcome]:
         """The outcomes of loading the rows, and of the steps, which are thus numbered from 1. An order is imposed before its step."""
+        self.reached = 0
         if refused := self.build(case.definitions):
             raise next(iter(refused.values()))
         outcomes = [self.load(case.rows)]
@@ -148,6 +163,7 @@ class Player:
             if settings:
                 connection.must(settings)
             for number, step in enumerate(case.steps, 1):
+                self.reached = number
                 if number in orders:
                     connection.must(orders[number].preparation())
                 has_ddl |= step.is_ddl
@@ -156,13 +172,15 @@ class Player:
                     self.built = None
                 if goes_on and not goes_on(number, outcomes[-1]):
                     break
-        finally:
-            self.tables, self.sequences = relations
-            if not connection.is_idle:
-                connection.must("ROLLBACK")
-                self.loaded = None
-            if settings or orders:
-                connection.must("RESET ALL")
+        except Refused:
+            self.reconnect()
+            raise
+        self.tables, self.sequences = relations
+        if not connection.is_idle:
+            connection.must("ROLLBACK")
+            self.loaded = None
+        if settings or orders:
+            connection.must("RESET ALL")
         return outcomes
 
     def step(self, step: Step, order: Order | None, has_ddl: bool) -> Outcome:

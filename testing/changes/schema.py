@@ -40,7 +40,8 @@ class Relation:
     is_barrier: bool = False
 
     def hides(self, role: str) -> bool:
-        return self.is_barrier or (self.applies_policies and bool(role))
+        # PostgreSQL itself drops the barrier of a view that is written through another view's INSTEAD OF trigger.
+        return F.INSTEAD_OF_TRIGGER not in self.features and (self.is_barrier or (self.applies_policies and bool(role)))
 
 
 class Schema:

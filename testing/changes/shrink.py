@@ -9,12 +9,12 @@ from typing import TypeVar
 from connection import SUCCESS
 from judge import Difference
 from markup import render, simplifications
-from model import EXTENSIONS, ROLES, Case, Definition, Protocol, Step
+from model import EXTENSIONS, ROLES, Case, Definition, Protocol, Step, family
 from player import Outcome, Player, inserts, with_parameters
 
 T = TypeVar("T")
-# A round that removes nothing ends the shrinking. Few cases need a third.
-ROUNDS_MAX = 4
+# A round that removes nothing ends the shrinking. A fourth hardly ever removes more.
+ROUNDS_MAX = 3
 COLUMNS = (
     "SELECT relname, attname FROM pg_class c JOIN pg_attribute ON attrelid = c.oid "
     "WHERE relnamespace = 'app'::regnamespace AND relkind IN ('r', 'p') AND attnum > 0"
@@ -45,6 +45,7 @@ def simpler_definitions(definition: Definition) -> Iterator[Definition]:
 class Shrinker:
     def __init__(self, postgresql: Player, case: Case, differs: Callable[[Case], object]) -> None:
         self.postgresql, self.case, self.differs = postgresql, case, differs
+        self.tried: set[Case] = set()
 
     def shrink(self) -> Case:
         """The script and the rows come first, since another schema has to be created for each try."""
@@ -52,22 +53,41 @@ class Shrinker:
             before = self.case
             self.remove("steps")
             self.simplify("steps", simpler_steps)
-            self.remove("rows")
+            self.remove_tables()
+            self.remove_unnamed()
             self.remove("definitions")
+            self.remove("rows")
             self.simplify("definitions", simpler_definitions)
+            self.remove_unnamed()
             if self.case == before:
                 break
         return self.case
 
+    def remove_tables(self) -> None:
+        """Each with everything that names it."""
+        for name in sorted({family(row.table) for row in self.case.rows}, reverse=True):
+            if not any(name in sql for step in self.case.steps for sql in step.statements):
+                self.attempt(replace(self.case, definitions=tuple(kept for kept in self.case.definitions if name not in kept.sql)))
+
+    def remove_unnamed(self) -> None:
+        """All the functions, views and domains that nothing uses, in one try."""
+        used = render(" ".join(sql for step in self.case.steps for sql in step.statements))
+        kept: list[Definition] = []
+        for definition in reversed(self.case.definitions):
+            sql = render(definition.sql)
+            named = re.match(r"CREATE (?:FUNCTION|PROCEDURE|VIEW|DOMAIN|SEQUENCE) (\w+)", sql)
+            if not named or named[1] in used:
+                kept.insert(0, definition)
+                used += sql
+        self.attempt(replace(self.case, definitions=tuple(kept)))
+
     def remove(self, part: str) -> None:
-        size = max(1, len(getattr(self.case, part)) // 4)
-        while size:
+        for size in (3, 1) if len(getattr(self.case, part)) > 12 else (1,):
             end = len(getattr(self.case, part))
             while end > 0:
                 items, start = getattr(self.case, part), max(0, end - size)
                 self.attempt(replace(self.case, **{part: items[:start] + items[end:]}))
                 end = min(start, len(getattr(self.case, part)))
-            size //= 3 if size > 2 else 2
 
     def simplify(self, part: str, simpler: Callable[[T], Iterator[T]]) -> None:
         place = tried = 0
@@ -79,6 +99,9 @@ class Shrinker:
                 tried += 1
 
     def attempt(self, candidate: Case) -> bool:
+        if candidate == self.case or candidate in self.tried:
+            return False
+        self.tried.add(candidate)
         valid = self.made_valid(candidate)
         if not valid or not self.differs(valid):
             return False

@@ -61,7 +61,7 @@ class Statements:
         return self.random.random() < probability
 
     def name(self, relation: Relation) -> str:
-        if not relation.hides(self.role) or F.INSTEAD_OF_TRIGGER in relation.features:
+        if not relation.hides(self.role):
             self.exposed.add(relation.table.name)
         self.guarded.add(relation.table.name)
         return optional(relation.name, relation.table.name) if relation.name != relation.table.name else relation.name
