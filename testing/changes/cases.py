@@ -5,8 +5,8 @@ from functools import lru_cache
 from random import Random
 
 from features import F
-from markup import BETWEEN, listed, literal, optional
-from model import ROLES, SEQUENCE_START, Case, Protocol, Step
+from markup import BETWEEN, listed, literal, optional, without_parameters
+from model import CAUGHT, ROLES, SEQUENCE_START, Case, Protocol, Step
 from schema import Relation, Schema
 from statements import Statements
 from tables import rows
@@ -116,7 +116,9 @@ class Script:
 
     def cursor_query(self, maker: Statements) -> tuple[Relation, str]:
         relation = maker.target(F.UPDATE)
-        where = optional(f" WHERE {maker.condition(relation)}") if self.chance(0.3) else ""
+        # WHERE CURRENT OF fails in PostgreSQL if the cursor's plan has pruned a partition.
+        avoided = "id" if F.PARTITIONS in relation.table.features else ""
+        where = optional(f" WHERE {maker.condition(relation, avoided)}") if self.chance(0.3) else ""
         return (
             relation,
             f"SELECT t.id, t.v FROM {maker.name(relation)} t{where} ORDER BY t.id{self.random.choice(['', ' DESC'])}, t.v FOR UPDATE",
@@ -158,10 +160,11 @@ class Script:
         return [replace(step, is_ddl=has_ddl)]
 
     def block(self) -> list[Step]:
-        random = self.random
+        random, is_in_pipeline = self.random, self.chance(0.15)
         loop = random.choice(["", "counter", "counter", "cursor"])
         catches = not loop or self.chance(0.4)
         maker = self.maker(*[F.LOOP] * bool(loop), *[F.EXCEPTION_BLOCK] * catches, *[F.CURSOR] * (loop == "cursor"))
+        maker.context |= {F.PIPELINE} if is_in_pipeline else set()
         maker.in_loop = loop == "counter"
         declarations, cursor = "a_row record; affected int;", None
         if loop == "cursor":
@@ -180,12 +183,18 @@ class Script:
             failure = optional(" RAISE 'undone';") if self.chance(0.1) else ""
             # How many numbers a failed statement has drawn is not compared.
             restart = listed(f"setval('{name}', {SEQUENCE_START}, false)" for name in self.schema.sequences)
-            handler = f"RAISE NOTICE '%', SQLERRM; INSERT INTO log (entry) VALUES ('caught ' || SQLSTATE); PERFORM {restart};"
+            handler = f"RAISE NOTICE '%', SQLERRM; INSERT INTO log (entry) VALUES ('{CAUGHT}' || SQLSTATE); PERFORM {restart};"
             body = f"{optional('BEGIN ', label='catch')}{body}{failure}{optional(f' EXCEPTION WHEN OTHERS THEN {handler} END;', label='catch')}"
         if loop:
             body = f"FOR {'fetched IN c' if cursor else 'i IN ' + optional('1..3', '1..1')} LOOP {body} END LOOP;"
-        step = self.step(maker, "DO", f"DO $$DECLARE {declarations} BEGIN {body} END$$")
-        return [replace(step, is_independent=True, parts=tuple(replace(step, kind="part of DO", statements=(sql,)) for sql in inner))]
+        step = self.step(maker, "DO", f"DO $$DECLARE {declarations} BEGIN {without_parameters(body)} END$$")
+        step = replace(step, is_independent=True, parts=tuple(replace(step, kind="part of DO", statements=(sql,)) for sql in inner))
+        if not is_in_pipeline:
+            return [step]
+        maker = self.maker(F.PIPELINE)
+        first = self.step(maker, "pipeline", maker.statement()[1], protocol=Protocol.PIPELINE)
+        statements, writes = first.statements + step.statements, first.writes + step.writes
+        return [replace(first, statements=statements, writes=writes, hidden=first.hidden & step.hidden, parts=(step,))]
 
     def ddl(self) -> Step:
         name = self.focus.name

@@ -19,14 +19,14 @@ from pathlib import Path
 
 from cases import SCRIPTS_PER_SCHEMA, case_of
 from connection import SUCCESS, Refused
-from databases import SELF_CHECK, SHARDDB_MODES, Databases, databases
+from databases import SELF_CHECK, SHARDDB_MODES, Databases, databases, keep_data_in
 from features import MEETINGS_MIN, Coverage, F
 from judge import REPLAYS_MAX, Agreement, Difference, Judge
 from model import Case, family
 from shrink import Shrinker, reproduction
 
 # Most tries of the shrinker keep the difference, and so use all their replays.
-SHRINKING_REPLAYS = 4
+SHRINKING_REPLAYS = 6
 SEEDS_SHOWN = 8
 UNDEFINED = {"42P01", "42703", "42704", "42883"}
 
@@ -40,8 +40,12 @@ def changes_of(judge: Judge) -> list[frozenset[F]]:
     return found
 
 
-def shrunk(servers: Databases, case: Case, mode: str, seed: int, difference: Difference) -> tuple[Case, Difference]:
+def shrunk(
+    servers: Databases, case: Case, mode: str, seed: int, difference: Difference, interrupted: threading.Event
+) -> tuple[Case, Difference]:
     def difference_of(candidate: Case, replays: int) -> Difference | None:
+        if interrupted.is_set():
+            raise KeyboardInterrupt
         try:
             judge = servers.judge(candidate, replays)
             # Asking PostgreSQL alone finds the many tries that leave the step without something that it names.
@@ -66,8 +70,9 @@ class Run:
 
     def __init__(self, options: argparse.Namespace) -> None:
         self.options = options
-        self.batches = iter([list(seeds) for _, seeds in groupby(options.seeds[:: options.every], lambda seed: seed // SCRIPTS_PER_SCHEMA)])
-        self.lock, self.stopped = threading.Lock(), threading.Event()
+        seeds = [seed for some in options.seeds for seed in some[:: options.every]]
+        self.batches = iter([list(batch) for _, batch in groupby(seeds, lambda seed: seed // SCRIPTS_PER_SCHEMA)])
+        self.lock, self.stopped, self.interrupted = threading.Lock(), threading.Event(), threading.Event()
         self.agreements: Counter[tuple[str, Agreement]] = Counter()
         self.differences: dict[str, list[int]] = defaultdict(list)
         self.coverage, self.scripts, self.start = Coverage(), 0, time.monotonic()
@@ -112,7 +117,7 @@ class Run:
         heading = f"-- seed {seed}, {signature}"
         print(f"{heading} (after {time.monotonic() - self.start:.0f} s)", flush=True)
         if not options.no_shrink:
-            case, difference = shrunk(servers, case, mode, seed, difference)
+            case, difference = shrunk(servers, case, mode, seed, difference, self.interrupted)
         settings = [servers.players[mode].creation, servers.settings(mode, seed)]
         text = f"{heading}\n{reproduction(case, settings, servers.postgresql.play(case), difference)}\n"
         if options.output:
@@ -142,7 +147,14 @@ def seed_range(text: str) -> range:
 def main() -> int:
     parser = argparse.ArgumentParser(prog="testing/changes/run", description=__doc__)
     add = parser.add_argument
-    add("--seeds", type=seed_range, default=range(200), metavar="A..B", help="one seed, or those from A to below B (default: 0..200)")
+    add(
+        "--seeds",
+        nargs="+",
+        type=seed_range,
+        default=[range(200)],
+        metavar="A..B",
+        help="seeds, or those from A to below B (default: 0..200)",
+    )
     add("--every", type=int, default=1, metavar="N", help=f"play every Nth seed; {SCRIPTS_PER_SCHEMA} consecutive seeds share a schema")
     add(
         "--modes",
@@ -153,6 +165,7 @@ def main() -> int:
     )
     add("--nodes", type=int, default=1, help="with more than one, the sessions are on a further node that holds no shard")
     add("--jobs", type=int, default=1, help="scripts played at once, each job on servers of its own")
+    add("--data", metavar="FOLDER", help="where the servers keep their data; in /dev/shm commits wait for no disk")
     add("--keep-going", action="store_true", help="do not stop at the first difference; group them by their kind")
     add("--examples", type=int, default=1, metavar="N", help="reproductions to write for each group (default: 1)")
     add("--no-shrink", action="store_true", help="write reproductions as they were generated")
@@ -166,6 +179,8 @@ def main() -> int:
     options = parser.parse_args()
     if options.output:
         options.output.mkdir(parents=True, exist_ok=True)
+    if options.data:
+        keep_data_in(options.data)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
 
     with ExitStack() as stack:
@@ -176,6 +191,7 @@ def main() -> int:
                 list(pool.map(run.work, jobs))
             except KeyboardInterrupt:
                 run.stopped.set()
+                run.interrupted.set()
                 run.summarize()
                 return 1
     return int(not run.summarize())

@@ -4,6 +4,7 @@ import io
 import os
 import re
 import subprocess
+import tempfile
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, redirect_stdout
 from random import Random
@@ -13,7 +14,7 @@ import servers
 from connection import SUCCESS, Connection, Lost, Refused
 from judge import REPLAYS_MAX, Agreement, Difference, Judge
 from model import ROLES, Case
-from orders import LAY_OUT, random_order
+from orders import INDEX_IN_ORDER, LAY_OUT, random_order
 from player import Player
 
 SHARDDB_MODES = ["plain", "sharded", "shortcuts", "thresholds"]
@@ -36,6 +37,12 @@ SETTINGS = {"shortcuts": ("sharddb.disabled_shortcuts", [*SHORTCUTS, *["all"] * 
 POSTGRESQL_SETTINGS = "-c fsync=off -c synchronous_commit=off -c full_page_writes=off -c jit=off -c log_min_messages=fatal"
 # A foreign key's triggers fire in the order of their names, which end in an OID. From here on all OIDs have ten digits.
 FIRST_OID = 1_000_000_000
+
+
+def keep_data_in(folder: str) -> None:
+    # First, so that the ports are claimed in the temporary folder that other tests look at.
+    servers.free_port()
+    tempfile.tempdir = folder
 
 
 def raise_oids(server: servers.Server) -> None:
@@ -85,7 +92,7 @@ class Databases:
     def on_postgresql(self, server: servers.Server, name: str) -> Player:
         # The shrinker can make a trigger recurse without end.
         player = Player(new_database(server, name, "statement_timeout = '20s'"), True)
-        player.connection.must(LAY_OUT)
+        player.connection.must(f"{LAY_OUT}; {INDEX_IN_ORDER}")
         return player
 
     def settings(self, mode: str, seed: int) -> str:

@@ -11,17 +11,18 @@ from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterator
 from dataclasses import dataclass, replace
 from enum import Enum
-from itertools import count, islice, permutations
+from itertools import count, islice, permutations, zip_longest
 from random import Random
 
-from model import Case
+from connection import SUCCESS
+from model import CAUGHT, Case
 from orders import JOINS, SCANS, Order, random_methods, random_order
 from player import Outcome, Player
 
 # Of four rows, the two whose order matters come in each order far more often than this needs.
 REPLAYS_MAX = 64
 # An exact match is sought for this long before agreement in the common facts will do.
-REPLAYS_MIN = 12
+REPLAYS_MIN = 16
 
 
 class Agreement(Enum):
@@ -84,6 +85,10 @@ def facts(outcome: Outcome) -> dict[tuple[str, ...], Hashable]:
     return found
 
 
+def caught(outcome: Outcome) -> tuple[str, ...]:
+    return tuple(sorted(entry.removeprefix(CAUGHT) for entry in outcome.log if entry.startswith(CAUGHT)))
+
+
 def disagreement(seen: list[Outcome], got: Outcome) -> str:
     """What is wrong with the outcome, given those of PostgreSQL. More of those can only excuse more."""
     if got.leaked - frozenset().union(*(outcome.leaked for outcome in seen)):
@@ -93,6 +98,9 @@ def disagreement(seen: list[Outcome], got: Outcome) -> str:
         is_vague = got.sqlstate[:2] in ("0A", "42", "XX") and got.sqlstate != "42501"
         message = re.sub(r'"[^"]*"|\d+', "_", got.error.split("\n")[0])[:90]
         return f"{got.sqlstate} ({message})" if is_vague else f"{got.sqlstate} where PostgreSQL has {seen[0].sqlstate}"
+    if caught(got) not in map(caught, alike) and len(set(map(caught, alike))) == 1:
+        states = next(pair for pair in zip_longest(caught(got), caught(alike[0]), fillvalue=SUCCESS) if pair[0] != pair[1])
+        return f"{states[0]} where PostgreSQL has {states[1]}"
     own, (first, *others) = facts(got), [facts(outcome) for outcome in dict.fromkeys(alike)]
     wrong = set()
     for key in own.keys() | first.keys():
@@ -118,7 +126,7 @@ def orders_for(before: Outcome, got: Outcome) -> Iterator[Order]:
     scanned = before.state.scanned + got.state.scanned
     logged = sorted((row for row in scanned if row[row.index("(") :] in log), key=lambda row: log.index(row[row.index("(") :]))
     guides = list(dict.fromkeys([scanned, (*logged, *scanned), got.state.scanned + before.state.scanned]))
-    yield from (Order(guide) for guide in guides)
+    yield from (Order(guide, disabled=scans) for guide in guides for scans in reversed(SCANS))
     yield from (Order(scanned, disabled=SCANS[0] + joins) for joins in JOINS[:3])
     yield Order(disabled=SCANS[1])
     yield Order(rest="reversed")
@@ -181,9 +189,9 @@ class Judge:
         may_insist = has_past and step.is_independent and step.kind != "COMMIT"
         for tried, order in enumerate(islice(orders_for(got[number - 1], got[number]), self.replays)):
             candidate = {place: kept for place, kept in orders.items() if place < number} | {number: order}
-            if may_insist and tried % 2:
+            if may_insist and tried % 3 == 1:
                 candidate[number] = replace(order, insists=True)
-            elif has_past and (tried % 4 == 2 or not step.is_independent):
+            elif has_past and (tried % 3 == 2 or not step.is_independent):
                 # Deferred events and cursors keep the order that the rows had in earlier steps.
                 for place in changing:
                     if place < number:

@@ -41,6 +41,11 @@ def parameter(value: str | None) -> str:
     return mark("parameter", [] if value is None else [value])
 
 
+def without_parameters(text: str) -> str:
+    """For the body of a block, which cannot have any."""
+    return mark("body", [text])
+
+
 def variant(text: str, equivalent: str) -> str:
     """Two spellings with one meaning, which PostgreSQL runs in different ways."""
     return mark("variant", [text, equivalent])
@@ -95,6 +100,8 @@ def render(marked: str, parameters: list[str | None] | None = None, vary: Random
                 return literal(value)
             parameters.append(value)
             return f"${len(parameters)}"
+        if piece.kind == "body":
+            return render(unparse(piece.parts[0]), None, vary, between)
         if piece.kind == "between":
             return between
         return whole(vary.choice(piece.parts) if vary and piece.kind == "variant" else piece.parts[0])

@@ -13,6 +13,8 @@ SEQUENCE_START = 5
 SECRET = "secret_"
 # Begins the entries that BEFORE STATEMENT triggers write to the log.
 BEFORE_STATEMENT = "before statement "
+# Followed by a SQLSTATE, the entry that an exception handler writes.
+CAUGHT = "caught "
 
 
 def family(name: str) -> str:

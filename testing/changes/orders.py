@@ -33,8 +33,38 @@ BEGIN
     RETURN 'laid out';
 END $$
 """
+# A row that is updated moves to the end of the heap, where a later cascade or trigger of the same statement finds it last. So each
+# table also gets an index that any condition can use and that keeps the rows in the order given by two settings. No search goes by
+# that first column, so it does no harm that its function is not really immutable. The other plain indexes would compete, and go.
+INDEX_IN_ORDER = """
+CREATE FUNCTION public.place(key text) RETURNS int LANGUAGE plpgsql IMMUTABLE AS $$
+BEGIN
+    RETURN coalesce(
+        nullif(strpos(current_setting('orders.guide', true), key), 0), hashtext(nullif(current_setting('orders.salt', true), '') || key));
+END $$;
+CREATE PROCEDURE public.index_in_order() LANGUAGE plpgsql AS $$
+DECLARE
+    t record;
+BEGIN
+    FOR t IN
+        SELECT relname FROM pg_class JOIN pg_index ON indexrelid = oid
+        WHERE relnamespace = 'app'::regnamespace AND NOT (indisunique OR indisexclusion OR relispartition)
+    LOOP
+        EXECUTE format('DROP INDEX %I', t.relname);
+    END LOOP;
+    FOR t IN
+        SELECT relname, string_agg(attname || '::text', ' || '','' || ' ORDER BY attname) FILTER (WHERE attname IN ('id', 'k')) AS key,
+            string_agg(attname, ', ' ORDER BY attname NOT IN ('id', 'k'), attname) AS columns,
+            string_agg(format(', (%I::numeric)', attname), '') FILTER (WHERE typcategory = 'N' AND attname LIKE 'r_') AS casts
+        FROM pg_class c JOIN pg_attribute ON attrelid = c.oid AND attname ~ '^(id|k|u|v|w|r.)$' JOIN pg_type y ON y.oid = atttypid
+        WHERE relnamespace = 'app'::regnamespace AND relkind = 'r' GROUP BY relname HAVING bool_or(attname = 'id')
+    LOOP
+        EXECUTE format('CREATE INDEX ON %I (place(%L || %s || '',''), %s%s)', t.relname, t.relname || '(', t.key, t.columns, t.casts);
+    END LOOP;
+END $$
+"""
 LAID_OUT = (("laid out",),)
-# The methods that are turned off. A sequential scan follows the heap, and an index scan the key whatever has been updated.
+# The methods that are turned off. A sequential scan follows the heap, and an index scan the index, whatever has been updated.
 SCANS = [("indexscan", "bitmapscan"), ("seqscan", "bitmapscan")]
 JOINS = [("mergejoin", "nestloop"), ("hashjoin", "mergejoin"), ("hashjoin", "nestloop"), ()]
 METHODS = ["indexscan", "bitmapscan", "seqscan", "mergejoin", "nestloop", "hashjoin", "hashagg"]
@@ -57,11 +87,13 @@ class Order:
 
     def preparation(self) -> str:
         settings = "".join(f"SET enable_{method} = {method not in self.disabled}; " for method in METHODS)
-        return f"RESET ALL; SELECT setseed({Random(self.seed).random()}); SELECT {self.call()}; {settings} DISCARD PLANS"
+        guide, salt = " ".join(self.guide).replace("'", "''"), self.seed if self.rest == "random" else ""
+        places = f"SET orders.guide = '{guide}'; SET orders.salt = '{salt}'; SELECT setseed({Random(self.seed).random()})"
+        return f"{places}; SELECT {self.call()}; {settings} DISCARD PLANS"
 
 
 def random_methods(random: Random) -> tuple[str, ...]:
-    return (*random.choice([SCANS[0], *SCANS]), *random.choice(JOINS), *random.choice([(), ("hashagg",)]))
+    return (*random.choice(SCANS), *random.choice(JOINS), *random.choice([(), ("hashagg",)]))
 
 
 def random_order(random: Random) -> Order:

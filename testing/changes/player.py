@@ -9,7 +9,19 @@ from random import Random
 
 from connection import SUCCESS, Answer, Connection, Parameters, Refused
 from markup import literal, render
-from model import BEFORE_STATEMENT, EXTENSIONS, ROLES, SECRET, SEQUENCE_START, Case, Definition, Protocol, Row, Step, family
+from model import (
+    BEFORE_STATEMENT,
+    EXTENSIONS,
+    ROLES,
+    SECRET,
+    SEQUENCE_START,
+    Case,
+    Definition,
+    Protocol,
+    Row,
+    Step,
+    family,
+)
 from orders import LAID_OUT, Order
 
 RELATIONS = "SELECT relname, relkind FROM pg_class WHERE relnamespace = 'app'::regnamespace AND relkind IN ('r', 'S') ORDER BY 1"
@@ -105,6 +117,8 @@ class Player:
                     must(sql)
                 except Refused as error:
                     self.refused[definition] = error
+        if self.is_postgresql:
+            must("CALL index_in_order()")
         self.built = definitions
         self.find_relations()
         return self.refused

@@ -192,6 +192,7 @@ class Schema:
         action = random.choice(actions)
         self.define(f"CREATE RULE {name} AS ON {event} TO {table.name}{action}")
         table.event_features[event].add(F.RULE)
+        table.column("v").is_tested |= row == "NEW" and condition in action
         table.rewritten |= {f"{event} RETURNING"} if "INSTEAD" in action else set()
         table.rewritten |= set() if action.endswith("NOTHING") else {event}
 

@@ -126,17 +126,20 @@ class Shrinker:
         return case if all(answer.sqlstate == SUCCESS and not answer.rows for answer in answers) else None
 
 
+def bound(marked: str) -> str:
+    """With its parameters in \\bind. That cannot pass NULL, which is written into the text."""
+    sql, parameters = with_parameters(marked)
+    places = [place for place, value in enumerate(parameters, 1) if value is not None]
+    sql = re.sub(r"\$(\d+)", lambda found: f"${places.index(int(found[1])) + 1}" if int(found[1]) in places else "NULL", sql)
+    return " ".join([sql, "\\bind", *(f"'{value}'" for value in parameters if value is not None)])
+
+
 def for_psql(step: Step) -> list[str]:
     if step.protocol is Protocol.SIMPLE:
         lines = [" \\; ".join(map(render, step.statements)) + ";", *[render(step.copy_data), "\\."] * bool(step.copy_data)]
     else:
         send = "\\sendpipeline" if step.protocol is Protocol.PIPELINE else "\\g"
-        lines = []
-        for sql, parameters in map(with_parameters, step.statements):
-            # psql cannot bind NULL.
-            for number in (number for number, value in enumerate(parameters, 1) if value is None):
-                sql = re.sub(rf"\${number}\b", f"(nullif(${number}, 'null')::text)", sql)
-            lines.append(" ".join([sql, "\\bind", *(f"'{value or 'null'}'" for value in parameters), send]))
+        lines = [f"{bound(sql)} {send}" for sql in step.statements]
         lines = ["\\startpipeline", *lines, "\\endpipeline"] if step.protocol is Protocol.PIPELINE else lines
     return [f"SET ROLE {step.role};", *lines, "RESET ROLE;"] if step.role else lines
 

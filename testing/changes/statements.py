@@ -40,8 +40,11 @@ class Source:
     sql: str
     family: str
     is_join: bool = False
-    # For the condition of a join: makes PostgreSQL run a WITH query first, even if the other side is empty.
-    eagerly: str = ""
+    with_query: str = ""
+
+    def eagerly(self, introduction: str) -> str:
+        """A true condition that makes PostgreSQL run the WITH query first, even if the other side of the join is empty."""
+        return variant("", f" {introduction} (SELECT count(*) FROM {self.with_query}) >= 0") if self.with_query else ""
 
 
 class Statements:
@@ -132,10 +135,10 @@ class Statements:
             return f"int4range(2 * ({number}), 2 * ({number}) + 2)"
         return number if column.family == "number" else f"chr(96 + {number})::{column.family}"
 
-    def integer(self, rows: list[str]) -> str:
+    def integer(self, rows: list[str], is_tested: bool = False) -> str:
         """An expression for `v` or `w` that may read the named rows."""
         random, choice = self.random, self.random.random()
-        if choice < 0.2:
+        if choice < 0.2 and not is_tested:
             self.features.add(F.VOLATILE_FUNCTION)
             call = random.choice(self.schema.volatile + [f"noted({row})" for row in rows])
             return optional(call, "1")
@@ -144,7 +147,9 @@ class Statements:
             return optional(f"(SELECT {random.choice(['max(o.v)', 'count(*)::int'])} FROM {self.name(self.relation())} o{correlated})", "1")
         if rows and choice < 0.7:
             return optional(
-                random.choice(["{}", "{} % 4 + 1", "{} % 4 + 1", "{} + 1", "5 - {}", "5 - {}", "4 / (4 - {})"]).format(random.choice(rows)),
+                random.choice(
+                    ["{}", "{} % 4 + 1", "{} % 4 + 1", "{} + 1", "5 - {}", "5 - {}", "{}" if is_tested else "4 / (4 - {})"]
+                ).format(random.choice(rows)),
                 "1",
             )
         return "i" if self.in_loop and self.chance(0.5) else parameter(self.value(Column("v"), is_new=True))
@@ -173,7 +178,7 @@ class Statements:
             if column.clauses and self.chance(0.15):
                 items[column.name] = "DEFAULT"
             elif column.name in ("v", "w"):
-                items[column.name] = self.integer(["t.v", "t.w", *rows, *rows])
+                items[column.name] = self.integer(["t.v", "t.w", *rows, *rows], column.is_tested)
             elif column.name in ("s", "k"):
                 items[column.name] = parameter(self.value(column, is_new=True))
             elif rows and self.chance(0.3):
@@ -194,9 +199,9 @@ class Statements:
             value = parameter(self.value(key, is_new=False))
         return f"t.id = {value}" + (optional(" AND t.k = 1") if table.has("k") else "")
 
-    def condition(self, relation: Relation) -> str:
+    def condition(self, relation: Relation, avoided: str = "") -> str:
         random, table = self.random, relation.table
-        column = random.choice([column for column in table.columns if column.name != "s"])
+        column = random.choice([column for column in table.columns if column.name not in ("s", avoided)])
         first, second = (literal(column.value(number)) for number in random.sample(range(1, 5), 2))
         choice = random.random()
         if choice < 0.15:
@@ -221,7 +226,8 @@ class Statements:
             numbers += numbers[:1] * (may_repeat and self.chance(0.15))
             cast = "::citext" * (key.family == "citext")
             rows = listed((f"({literal(key.value(number))}{cast}, {random.randint(1, 4)})" for number in numbers), "relation")
-            return Source(f"(VALUES {rows}) src (a, b)", key.family)
+            # PostgreSQL computes with a single row while it plans, and so fails even if nothing joins with that row.
+            return Source(f"(VALUES {rows}{variant('', ' OFFSET 0')}) src (a, b)", key.family)
         relation = self.relation()
         alike = [column for column in relation.table.columns if column.family == key.family and column.name != "s"]
         column = random.choice(alike or [relation.table.column("v")])
@@ -237,8 +243,8 @@ class Statements:
         self.features.add(F.JOIN)
         alike = [column.name for column in table.columns if column.family == source.family and column.name != "s"]
         if not alike:
-            return f"t.v = src.b{source.eagerly}"
-        return f"t.{alike[0] if self.chance(0.7) else self.random.choice(alike)} = src.a{source.eagerly}"
+            return f"t.v = src.b{source.eagerly('AND')}"
+        return f"t.{alike[0] if self.chance(0.7) else self.random.choice(alike)} = src.a{source.eagerly('AND')}"
 
     def inserted(self, table: Table) -> list[Column]:
         return [column for column in table.columns if column.is_required or column.name == "v" or self.chance(0.55)]
@@ -248,7 +254,9 @@ class Statements:
         for column in columns:
             if column.name in ("v", "w"):
                 items.append(
-                    self.integer(["src.b"] if source else []) if source or self.chance(0.5) else parameter(self.value(column, True))
+                    self.integer(["src.b"] if source else [], column.is_tested)
+                    if source or self.chance(0.5)
+                    else parameter(self.value(column, True))
                 )
             elif source and column.is_unique:
                 number = "ascii(lower(src.a)) % 96" if source.family in ("text", "citext") else "abs(src.a % 10)::int"
@@ -299,7 +307,7 @@ class Statements:
             self.features |= {F.JOIN} if source else set()
             where = f" WHERE CURRENT OF {cursor}"
             # Which of several rows of the source is taken would be up to the plan.
-            source = source and Source(f"(SELECT min(a::text), min(b) FROM {source.sql}) src (a, b)", "text")
+            source = source and Source(f"(SELECT min(b) FROM {source.sql}) src (b){source.eagerly('JOIN (SELECT) one ON')}", "")
         elif source:
             where = f" WHERE {self.match(table, source)}{optional(f' AND {self.condition(relation)}') if self.chance(0.25) else ''}"
         elif is_one_row:
@@ -382,8 +390,7 @@ class Statements:
         def add(query: str, family: str, how: str = "") -> None:
             name = f"c{len(queries)}"
             queries.append(f"{name} (a, b) AS {how}({query})")
-            eagerly = variant("", f" AND (SELECT count(*) FROM {name}) >= 0")
-            sources.append(Source(f"(SELECT * FROM {name} ORDER BY a, b) src", family, eagerly=eagerly))
+            sources.append(Source(f"(SELECT * FROM {name} ORDER BY a, b) src", family, with_query=name))
 
         count = is_volatile + writers
         is_query = returns and not cursor and writers > 0 and self.chance(0.35)

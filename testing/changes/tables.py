@@ -43,6 +43,8 @@ class Column:
     is_required: bool = False
     is_unique: bool = False
     is_reference: bool = False
+    # Whether a rule's condition reads its new value, which puts the assigned expression into a WHERE clause.
+    is_tested: bool = False
 
     @property
     def family(self) -> str:
