@@ -6,6 +6,9 @@
 //!   new timestamp of the oracle, which covers every snapshot that was read under them.
 //! * While a lease may be out, the range says so. A new leader of it, or of a part of it, lets such leases expire first, and it
 //!   takes no part in a merge.
+//!
+//! A leader that splits its range or hands over the lead revokes the leases and clears the mark first, so that its successor
+//! need not wait. The list of holders could not go with a transfer instead: its payload may be older than the last grant.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -54,6 +57,12 @@ impl Drop for WriteGuard<'_> {
     fn drop(&mut self) {
         self.0.state.lock().writers -= 1;
     }
+}
+
+/// Keeps leases from being granted, and the range from being marked again.
+pub(crate) struct SuspensionGuard<'l> {
+    _writing: WriteGuard<'l>,
+    _marked: tokio::sync::MutexGuard<'l, Option<u64>>,
 }
 
 impl ReadLeases {
@@ -115,6 +124,18 @@ impl ReadLeases {
             replica.check_still(at)?;
         }
         Ok(guard)
+    }
+
+    /// Returns once no lease is valid and the log says so. Grants wait until the guard is dropped, and then mark the range again.
+    pub(crate) async fn suspend(&self, replica: &Replica, at: At) -> Result<SuspensionGuard<'_>, Failure> {
+        let writing = self.exclude(replica, at).await?;
+        let mut marked = self.marked.lock().await;
+        if replica.shared.range.read().read_leased {
+            *marked = None;
+            // In the term whose leases were revoked, or not at all.
+            propose(replica, at, Step::EndReadLeases).await?;
+        }
+        Ok(SuspensionGuard { _writing: writing, _marked: marked })
     }
 
     async fn revoke_all(&self, replica: &Replica) -> Result<(), Failure> {

@@ -207,7 +207,10 @@ impl Replica {
 
     /// Hands the leadership to another voter.
     pub(crate) async fn transfer(&self, transfer: &kv::TransferLeader) -> Result<response::Body, Failure> {
-        self.serving_term()?;
+        // The range stays marked after a failure, so the successor waits for the leases itself.
+        let _suspended = self.read_leases.suspend(self, self.here()?).await.inspect_err(|failure| {
+            tracing::debug!(shard = %self.shared.shard, ?failure, "the lead is handed over with read leases out");
+        });
         let transferred = || self.shared.locks.export(&self.shared.span());
         self.group.transfer_with_payload(transfer.to, transferred).await.map_err(|error| self.refused(&error))?;
         Ok(done())

@@ -32,7 +32,7 @@ impl Node {
         let at = replica.check(header, split.at.iter())?;
         // TRUNCATE may split for its new storage.
         replica.admit(split.at.len() * NEW_SHARD_BYTES, true)?;
-        let _writing = replica.read_leases.exclude(&replica, at).await?;
+        let _suspended = replica.read_leases.suspend(&replica, at).await?;
         // Shards in use keep their leader, which has their locks. The many empty ones of a new table are spread by their elections.
         let stays = match &split.at[..] {
             [first, _, ..] => first_key(replica.engine(), first, &replica.shared.span().end)

@@ -8,7 +8,10 @@ use std::{
 use bytes::Bytes;
 use chaos::check::{append, register};
 use kv::{Client, TxnOptions};
-use proto::meta::{PlacementRule, PutReplication, SURVIVAL_GOAL, Setting};
+use proto::{
+    kv::READ_LEASE_TIME,
+    meta::{PlacementRule, PutReplication, SURVIVAL_GOAL, Setting},
+};
 use rand::Rng;
 use tokio::{task::JoinHandle, time::Instant};
 
@@ -23,6 +26,8 @@ use crate::{
 const PAUSE_MAX_MS: u64 = 1500;
 /// How soon after the loss of a region the others must write again.
 const RESUMPTION_MAX: Duration = Duration::from_secs(10);
+/// How soon a leased shard must be written after a split or a transfer of its lead: sooner than a lease can expire.
+const HANDOVER_MAX: Duration = READ_LEASE_TIME.saturating_sub(Duration::from_millis(500));
 
 /// Clients that read under read leases and at local snapshots.
 pub struct RegionalWorkloads {
@@ -48,6 +53,51 @@ async fn place(cluster: &Cluster, table: u32, rule: PlacementRule) {
         client.meta().cluster().put_replication(put.clone()).await
     };
     insist(cluster, "place a table", 1, work).await;
+}
+
+async fn write(cluster: &Cluster, what: &str, node: u64, keys: &[Bytes]) {
+    let work = |client: Client| async move {
+        let mut txn = client.begin(TxnOptions::default());
+        workload::lock_rows(&mut txn, keys).await?;
+        keys.iter().for_each(|key| txn.put(key.clone(), Bytes::new()));
+        txn.commit().await
+    };
+    insist(cluster, what, node, work).await;
+}
+
+async fn await_lease(cluster: &Cluster, keys: &[Bytes]) {
+    let holds_lease =
+        |client: Client| keys.iter().any(|key| client.read_leases().replica(client.ranges().route(key)).is_some());
+    let sessions = || cluster.ids().into_iter().filter_map(|id| cluster.session_at(id));
+    cluster.until("a read lease is granted", || sessions().any(|session| holds_lease(session.client))).await;
+}
+
+/// Splits a leased shard and moves the lead of its new part between the regions that were not cut off.
+/// Neither new leader may wait for leases.
+async fn check_handovers(cluster: &Cluster, survivors: &[u64]) {
+    let ([_, probe], node) = (&probes(), survivors[0]);
+    let keys = std::slice::from_ref(probe);
+    let write_soon_after = |what: &'static str| async move {
+        let begun = Instant::now();
+        write(cluster, "write a leased shard", node, keys).await;
+        cluster.note(format_args!("a leased shard is written {} ms after {what}", begun.elapsed().as_millis()));
+        if begun.elapsed() > HANDOVER_MAX {
+            cluster.violation(format!("a leased shard was written only {:?} after {what}", begun.elapsed()));
+        }
+    };
+    insist(cluster, "split a leased shard", node, |client| async move { client.split_at(keys).await }).await;
+    write_soon_after("a split").await;
+
+    await_lease(cluster, keys).await;
+    let transfer = |client: Client| async move {
+        let route = client.ranges().route(probe).clone();
+        let leader = client.shard_at_leader(route.shard).await?.leader_node;
+        let is_survivor = |voter: u64| survivors.iter().any(|survivor| regions::of(*survivor) == regions::of(voter));
+        let successor = route.replicas.iter().find(|voter| voter.0 != leader && is_survivor(voter.0));
+        client.place_leader(route.shard, *successor.expect("a majority of the voters has survived")).await
+    };
+    insist(cluster, "move the lead of a leased shard", node, transfer).await;
+    write_soon_after("a transfer of its lead").await;
 }
 
 impl Workloads for RegionalWorkloads {
@@ -103,26 +153,18 @@ impl Workloads for RegionalWorkloads {
     }
 
     async fn before_faults(&self, cluster: &Arc<Cluster>) {
-        let holds_lease = |client: Client| {
-            probes().iter().any(|key| client.read_leases().replica(client.ranges().route(key)).is_some())
-        };
-        let sessions = || cluster.ids().into_iter().filter_map(|id| cluster.session_at(id));
-        cluster.until("a read lease is granted", || sessions().any(|session| holds_lease(session.client))).await;
+        await_lease(cluster, &probes()).await;
         let (survivors, begun) = (regions::cut_off(cluster), Instant::now());
-        let write = |client: Client| async move {
-            let mut txn = client.begin(TxnOptions::default());
-            workload::lock_rows(&mut txn, &probes()).await?;
-            probes().into_iter().for_each(|key| txn.put(key, Bytes::new()));
-            txn.commit().await
-        };
-        for node in survivors {
-            insist(cluster, "write without a region", node, write).await;
+        for &node in &survivors {
+            write(cluster, "write without a region", node, &probes()).await;
             if begun.elapsed() > RESUMPTION_MAX {
                 cluster.violation(format!("node {node} wrote only {:?} after the loss of a region", begun.elapsed()));
             }
         }
         cluster.note(format_args!("writes have resumed after {} ms", begun.elapsed().as_millis()));
         cluster.network.mend();
+        // Not earlier: a request that looks for the new leader in the lost region would wait about as long as for a lease.
+        check_handovers(cluster, &survivors).await;
     }
 
     async fn check(&self, cluster: &Arc<Cluster>) -> (usize, usize) {
