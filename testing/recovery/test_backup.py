@@ -163,6 +163,7 @@ def test_a_schedule_prunes_and_a_job_is_cancelled(node, database, tmp_path):
     assert node.job(job, "error") is None
 
 
+@pytest.mark.slow
 def test_an_incremental_is_small_and_memory_is_bounded(full, tmp_path):
     peaks = []
     for rows in [500_000, 5_000_000] if full else [20_000]:

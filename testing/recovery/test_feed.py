@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from threading import Event
 
 import psycopg
+import pytest
 from pgoutput import stream, until_now
 from servers import POSTGRESQL, background, cluster, eventually
 
@@ -89,6 +90,7 @@ def test_pg_recvlogical_resumes_until_its_slot_is_lost(node, database, tmp_path)
     node.tool("pg_recvlogical", database, "--slot", "s", "--drop-slot")
 
 
+@pytest.mark.slow
 def test_postgresql_follows_tpc_b_across_a_kill_and_a_split(postgresql, full, tmp_path):
     with cluster(3) as nodes:
         source = nodes[0]
@@ -143,6 +145,7 @@ def test_postgresql_follows_tpc_b_across_a_kill_and_a_split(postgresql, full, tm
         assert postgresql.sql(SUMS, "dumped") == before
 
 
+@pytest.mark.slow
 def test_a_transaction_larger_than_the_feeds_memory_arrives_whole(node, database, postgresql):
     for server, name in [(node, database), (postgresql, "postgres")]:
         server.sql("CREATE TABLE t (id int PRIMARY KEY, v text)", name)

@@ -94,7 +94,7 @@ def check_positions(messages, xids):
         last = message.lsn
 
 
-@pytest.mark.parametrize("size", [1, 3])
+@pytest.mark.parametrize("size", [1, pytest.param(3, marks=pytest.mark.slow)])
 def test_random_transactions_give_postgresqls_messages(postgresql, full, size):
     seed, count = int(os.environ.get("SHARDDB_FEED_SEED", size)), 5000 if full else 150
     statements = Statements(seed)

@@ -63,6 +63,7 @@ def test_each_statement_sees_all_of_the_one_before(nodes):
     assert nodes[3].sql(SUM) == [(100, 1100)]
 
 
+@pytest.mark.slow
 def test_a_split_loses_nothing(nodes):
     assert update_with(nodes, lambda _: nodes[0].sql("ALTER TABLE t SPLIT AT VALUES (3000), (5500), (7000)")) == ROWS
     assert nodes[3].sql(SUM) == [(ROWS, ROWS)]
@@ -86,6 +87,7 @@ def test_a_killed_leader_leaves_all_or_nothing(nodes):
     assert count in (0, ROWS) and nodes[3].sql(SUM) == [(ROWS, count)]
 
 
+@pytest.mark.slow
 def test_the_intents_of_a_killed_gateway_are_swept(nodes):
     with nodes[3].connect() as connection:
         connection.execute("BEGIN; " + UPDATE)

@@ -164,6 +164,7 @@ def test_each_ends_right_when_a_worker_is_killed(shared, tmp_path):
     node.sql("DROP TABLE back")
 
 
+@pytest.mark.slow
 def test_a_build_ends_right_when_its_shards_are_split(tasks):
     node = tasks.gateway
     shards = "SELECT shard_id FROM sharddb.shards WHERE table_name = 't'"
@@ -178,6 +179,7 @@ def test_a_build_ends_right_when_its_shards_are_split(tasks):
     tasks.check("t")
 
 
+@pytest.mark.slow
 def test_a_backup_begins_again_when_its_own_node_is_killed(shared, tmp_path):
     node, victim = shared.gateway, shared.workers[1]
     job = victim.value(f"BACKUP DATABASE postgres TO '{tmp_path}' WITH (detached, rate = '{shared.rows // 10}kB')")
@@ -192,6 +194,7 @@ def test_a_backup_begins_again_when_its_own_node_is_killed(shared, tmp_path):
     shared.heal()
 
 
+@pytest.mark.slow
 def test_a_worker_that_wakes_after_the_commit_changes_nothing(tasks):
     node = tasks.gateway
     with ThreadPoolExecutor() as pool:

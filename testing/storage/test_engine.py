@@ -40,7 +40,7 @@ def test_each_volume_keeps_its_engine(tmp_path):
         assert node.value("SELECT sum(k::int) FROM t") == 5050
 
 
-@pytest.mark.parametrize("engines", ["rocksdb fjall memory", "fjall memory rocksdb"])
+@pytest.mark.parametrize("engines", ["rocksdb fjall memory", pytest.param("fjall memory rocksdb", marks=pytest.mark.slow)])
 def test_a_mixed_cluster_ends_with_equal_replicas(tmp_path, engines):
     sharddb("key", "add", tmp_path / "keys")
     flags = [["--engine", engine, *["--key-file", str(tmp_path / "keys")] * (engine != "fjall")] for engine in engines.split()]

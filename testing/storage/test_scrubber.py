@@ -65,7 +65,14 @@ def healed(nodes, node, finding):
     eventually("the end of the old files", lambda: not (node.folder / "damaged").exists())
 
 
-@pytest.mark.parametrize(("at", "files", "finding"), [(0, "data/*.sst", ".sst"), (1, "data/tables/*", "corrupt"), (2, "raft/*", "Raft log")])
+@pytest.mark.parametrize(
+    ("at", "files", "finding"),
+    [
+        (0, "data/*.sst", ".sst"),
+        pytest.param(1, "data/tables/*", "corrupt", marks=pytest.mark.slow),
+        pytest.param(2, "raft/*", "Raft log", marks=pytest.mark.slow),
+    ],
+)
 def test_a_flipped_byte_is_found_and_healed(nodes, at, files, finding):
     # This flushes the engine.
     nodes[at].stop()
@@ -100,6 +107,7 @@ def spoil(node, text):
     path.write_bytes(path.read_bytes().replace(text, text.upper()))
 
 
+@pytest.mark.slow
 def test_three_damaged_volumes_are_rebuilt_from_the_good_copies_that_each_has():
     with cluster(3, lambda: ["--compression=none"]) as nodes:
         for table in "ab":
