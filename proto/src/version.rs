@@ -17,7 +17,7 @@ impl ClusterVersion {
     /// The oldest version that this binary runs at, and that of a cluster that has recorded none.
     pub const OLDEST: Self = Self(1);
     /// The newest version that this binary knows. New clusters start at it.
-    pub const NEWEST: Self = Self(3);
+    pub const NEWEST: Self = Self(4);
 
     /// Log entries and messages above 64 MiB, and the bulk connection that carries them.
     pub const LARGE_VALUES: Self = Self(2);
@@ -125,6 +125,9 @@ impl ClusterVersion {
 
     /// Read replicas, read leases, survival goals, the meta group's rule, and the request for a high-water mark.
     pub const REGIONS: Self = Self(3);
+
+    /// Policies and bodies of routines that record what their names mean. An older node would read them by the present names.
+    pub const DEFINITION_NAMES: Self = Self(4);
 
     /// The version in a message. A binary from before cluster versions sends none, which reads as 0.
     pub fn from_wire(number: u32) -> Self {

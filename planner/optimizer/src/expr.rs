@@ -17,7 +17,8 @@ use crate::ir::{Node, Rel};
 const FIRST_OWN_OID: u32 = 16_384;
 
 /// A condition that is always true and stands between the conditions that decide which rows exist for somebody, below it, and
-/// those that could tell of other rows.
+/// those that could tell of other rows. It is the only condition of its filter, and no rewrite removes it: parts of an optimized
+/// tree are narrowed and optimized again while they run.
 pub(crate) fn fence() -> Expr {
     let sql_type = SqlType::new(Oid::BOOL);
     let args = vec![Expr::Constant { value: Datum::Bool(true), sql_type }];
@@ -35,11 +36,18 @@ pub fn is_leaky(expr: &Expr) -> bool {
         Expr::Call { function, .. }
         | Expr::IsDistinct { equal: function, .. }
         | Expr::InList { equal: function, .. }
-        | Expr::Quantified { operator: function, .. } => !functions::builtin::is_leakproof(function),
+        | Expr::Quantified { operator: function, .. } => !is_leakproof(function),
         Expr::Cast { .. } => relabelled_column(node).is_none(),
         Expr::Subscript { .. } => true,
         _ => false,
     })
+}
+
+/// PostgreSQL marks no comparison of numerics or enums as leakproof. Here they cannot fail, and joins look rows up by them.
+fn is_leakproof(function: &functions::Function) -> bool {
+    let compares = matches!(function.operator, Some("=" | "<>" | "<" | "<=" | ">" | ">="));
+    (compares && matches!(function.args, [Oid::NUMERIC, Oid::NUMERIC] | [Oid::ANYENUM, Oid::ANYENUM]))
+        || functions::builtin::is_leakproof(function)
 }
 
 /// The type of an expression's value.

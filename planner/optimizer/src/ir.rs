@@ -257,6 +257,14 @@ impl Rel {
         Self::new(Node::Filter { input: Box::new(self), conditions }, columns)
     }
 
+    /// The input of a relation that is nothing but a [fence](crate::expr::is_fence).
+    pub fn fenced(&self) -> Option<&Self> {
+        match &self.node {
+            Node::Filter { input, conditions } if conditions.iter().all(crate::expr::is_fence) => Some(input),
+            _ => None,
+        }
+    }
+
     /// Computes columns.
     pub fn project(self, exprs: Vec<Expr>, columns: Vec<Column>) -> Self {
         debug_assert_eq!(exprs.len(), columns.len(), "one expression for each column");

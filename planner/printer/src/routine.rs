@@ -1,6 +1,6 @@
 //! Defaults of arguments and conditions of triggers.
 
-use binder::stepwise::{bind_shown_condition, bind_value_shown};
+use binder::stepwise::{bind_shown_condition, bind_value_shown, trigger_condition_param};
 use resolver::BindContext;
 use sql_error::{SqlError, SqlResult};
 use types::{SqlType, quote::quote_identifier};
@@ -46,7 +46,8 @@ impl Names for RowNames {
     }
 
     fn parameter(&self, index: usize) -> String {
-        format!("{}.*", row_name(index))
+        let (row, system) = trigger_condition_param(index);
+        format!("{}.{}", row_name(row), system.map_or("*", catalog::SystemColumn::name))
     }
 
     fn field(&self, parameter: usize, position: usize) -> Option<String> {

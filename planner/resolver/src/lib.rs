@@ -10,6 +10,7 @@ pub mod output_names;
 mod own_calls;
 mod qualify;
 mod routines;
+mod stored_text;
 pub mod user_types;
 
 use std::sync::Arc;
@@ -17,11 +18,12 @@ use std::sync::Arc;
 use catalog::{Catalog, ViewDescriptor};
 pub use ddl::indexes::check_index_options;
 use functions::EvalContext;
-pub use own_calls::move_function;
+pub use own_calls::move_calls;
 use parser::Positions;
 pub use routines::{VariableType, column_type, declared_type, relation_columns, row_type};
 use sql_error::SqlError;
 use sqlparser::tokenizer::Span;
+pub use stored_text::{Syntax, Tree, stored_statements};
 use types::Oid;
 pub use user_types::{names_type, rename_label};
 

@@ -14,7 +14,7 @@ use sql_error::SqlResult;
 use sqlparser::ast::{self, Spanned};
 use types::{Oid, quote::quote_identifier};
 
-use crate::{Resolver, names::Name};
+use crate::{Resolver, Syntax, names::Name};
 
 /// The name of a function as a text calls it.
 struct Called {
@@ -25,10 +25,10 @@ struct Called {
 }
 
 impl Resolver<'_> {
-    /// An expression or a query with the schemas of its functions.
-    pub(crate) fn with_homes(&self, text: String, is_query: bool) -> String {
+    /// A text with the schemas of its functions.
+    pub(crate) fn with_homes(&self, text: String, syntax: Syntax) -> String {
         // What is kept has been read before.
-        let Ok(called) = called(&text, is_query) else { return text };
+        let Ok(called) = called(&text, syntax) else { return text };
         let mut text = text;
         for call in called.iter().rev().filter(|call| call.schema.is_none()) {
             if let Some(home) = self.home_of(&call.name) {
@@ -38,24 +38,10 @@ impl Resolver<'_> {
         text
     }
 
-    /// The same for any statement.
-    pub fn qualify_calls(&self, tree: &impl Visit, edits: &mut Edits<'_>) {
-        let mut names = Names(Vec::new());
-        let _never = tree.visit(&mut names);
-        names.0.sort_by_key(|name| name.span().start);
-        names.0.dedup_by_key(|name| name.span().start);
-        for name in &names.0 {
-            if let [ast::ObjectNamePart::Identifier(only)] = &name.0[..]
-                && let Some(home) = self.home_of(&fold(only))
-            {
-                edits.prefix(only.span, &format!("{}.", quote_identifier(&home)));
-            }
-        }
-    }
-
     /// Notes what a call has meant, for names of which the text alone does not tell that.
     pub fn note_own_call(&mut self, name: &Name, home: Oid) {
-        if name.schema.is_none() && is_built_in(&name.name) {
+        // The places in a view that the text reads are those of another text.
+        if name.schema.is_none() && is_built_in(&name.name) && self.stored.is_none() {
             self.own_calls.push((name.span, home));
         }
     }
@@ -94,33 +80,26 @@ fn is_built_in(name: &str) -> bool {
     (is_scalar(name) || is_aggregate(name) || is_set_returning(name) || is_window(name)) && !functions::is_newer(name)
 }
 
-/// A text of the catalog (a query or an expression) after its function `from` has become `to`, each a schema and a name; `None` if
-/// it does not call it.
-///
-/// # Errors
-/// What reading the text answers.
-pub fn move_function(
+/// A text of the catalog after functions have got other names; `None` if it calls none of them, or cannot be read. `moved` is told
+/// the schema and the name of each call, and answers the new ones.
+pub fn move_calls(
     text: &str,
-    is_query: bool,
-    from: (&str, &str),
-    (schema, name): (&str, &str),
-) -> SqlResult<Option<String>> {
-    let is_meant = |call: &&Called| call.name == from.1 && call.schema.as_deref().is_none_or(|schema| schema == from.0);
-    let called = called(text, is_query)?;
-    let mut moved = text.to_owned();
-    for call in called.iter().rev().filter(is_meant) {
-        moved.replace_range(call.place.clone(), &format!("{}.{}", quote_identifier(schema), quote_identifier(name)));
+    syntax: Syntax,
+    moved: impl Fn(Option<&str>, &str) -> Option<(String, String)>,
+) -> Option<String> {
+    let mut edited = text.to_owned();
+    for call in called(text, syntax).ok()?.into_iter().rev() {
+        if let Some((schema, name)) = moved(call.schema.as_deref(), &call.name) {
+            edited.replace_range(call.place, &format!("{}.{}", quote_identifier(&schema), quote_identifier(&name)));
+        }
     }
-    Ok((moved != text).then_some(moved))
+    (edited != text).then_some(edited)
 }
 
 /// The functions that a text calls, in the order of their places.
-fn called(text: &str, is_query: bool) -> SqlResult<Vec<Called>> {
+fn called(text: &str, syntax: Syntax) -> SqlResult<Vec<Called>> {
     let mut names = Names(Vec::new());
-    match is_query {
-        true => drop(Visit::visit(&parser::parse_query(text)?, &mut names)),
-        false => drop(Visit::visit(&parser::parse_expression(text)?, &mut names)),
-    }
+    let _never = syntax.parse(text)?.visit(&mut names);
     let positions = Positions::new(text);
     let mut called: Vec<Called> = names.0.iter().filter_map(|name| read(name, &positions)).collect();
     called.sort_by_key(|call| call.place.start);

@@ -23,7 +23,7 @@ use sqlparser::{
 };
 use types::{Datum, Oid, SqlType, quote::quote_literal};
 
-use crate::{Resolver, data_types, names::Name};
+use crate::{Resolver, Syntax, data_types, names::Name};
 
 /// What the name of a type that stands for an OID begins with.
 const BY_OID: &str = "type ";
@@ -104,18 +104,19 @@ impl Resolver<'_> {
 
     /// The same for an expression that is text already.
     pub fn pinned_expression(&self, text: &str) -> SqlResult<String> {
-        Ok(self.with_homes(self.pin_types(text, &parser::parse_expression(text)?), false))
+        self.pinned(text, Syntax::Expression)
     }
 
     /// The same for a query.
     pub fn pinned_query(&self, text: &str) -> SqlResult<String> {
-        Ok(self.with_homes(self.pin_types(text, &parser::parse_query(text)?), true))
+        self.pinned(text, Syntax::Query)
     }
 
-    /// A text with its user-defined types named by their OIDs.
-    fn pin_types(&self, text: &str, tree: &impl Visit) -> String {
-        let mut edits = Edits::new(text);
-        let _ = visit_expressions(tree, |expr| {
+    /// A text whose types, functions and `regclass` literals no longer depend on the search path.
+    pub fn pinned(&self, text: &str, syntax: Syntax) -> SqlResult<String> {
+        let (tree, mut edits) = (syntax.parse(text)?, Edits::new(text));
+        self.pin_relation_literals(&tree, &mut edits);
+        let _ = visit_expressions(&tree, |expr| {
             match expr {
                 ast::Expr::Cast { data_type, .. } => self.pin_type(data_type, &mut edits),
                 ast::Expr::TypedString(typed) => self.pin_type(&typed.data_type, &mut edits),
@@ -123,7 +124,7 @@ impl Resolver<'_> {
             }
             ControlFlow::<()>::Continue(())
         });
-        edits.finish()
+        Ok(self.with_homes(edits.finish(), syntax))
     }
 
     fn pin_type(&self, mut data_type: &DataType, edits: &mut Edits<'_>) {
@@ -143,16 +144,16 @@ pub fn names_type(text: &str, oid: Oid) -> bool {
     named(oid) || oid.array_type().is_some_and(named)
 }
 
-/// A text of the catalog (a query or an expression) after a label of an enum has got another name; `None` if it does not say the
+/// A text of the catalog after a label of an enum has got another name; `None` if it does not say the
 /// label. `binds` reads a text in its place against the catalog from before: a literal stands for a label if the enum has no other
 /// in its place.
 pub fn rename_label(
     text: &str,
-    is_query: bool,
+    syntax: Syntax,
     oid: Oid,
     (label, new_label): (&str, &str),
     binds: &dyn Fn(&str) -> SqlResult<()>,
-) -> SqlResult<Option<String>> {
+) -> Option<String> {
     // No label is as long.
     let impossible = "?".repeat(100);
     let is_no_label = |error: SqlError| error.cause().is_some_and(|UnknownLabel(of)| *of == oid);
@@ -161,12 +162,9 @@ pub fn rename_label(
         places.iter().for_each(|place| edits.replace(*place, quote_literal(literal)));
         edits.finish()
     };
-    let mut places = match is_query {
-        true => literals(&parser::parse_query(text)?, label),
-        false => literals(&parser::parse_expression(text)?, label),
-    };
+    let mut places = syntax.parse(text).map(|tree| literals(&tree, label)).unwrap_or_default();
     places.retain(|place| binds(&with(&[*place], &impossible)).is_err_and(is_no_label));
-    Ok((!places.is_empty()).then(|| with(&places, new_label)))
+    (!places.is_empty()).then(|| with(&places, new_label))
 }
 
 /// Where the string literals of this text stand.

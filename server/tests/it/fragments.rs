@@ -33,6 +33,7 @@ fn context() -> EvalContext {
     EvalContext {
         transaction_time: 0,
         statement_time: 0,
+        client_statement_time: 0,
         time_zone: TimeZone::Fixed(0, "UTC".into()),
         format: FormatSettings::default(),
         user: "postgres".into(),

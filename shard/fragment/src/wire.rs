@@ -252,6 +252,7 @@ impl Context {
         Ok(EvalContext {
             transaction_time: self.transaction_time,
             statement_time: self.statement_time,
+            client_statement_time: self.statement_time,
             time_zone,
             format,
             user: Arc::from(self.user),

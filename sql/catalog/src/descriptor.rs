@@ -280,9 +280,27 @@ pub struct PolicyDescriptor {
     pub using: Option<String>,
     /// WITH CHECK as SQL text: which rows may be written.
     pub check: Option<String>,
-    /// Relations that subqueries of both read.
+    /// Relations and routines that both use.
     #[serde(default)]
     pub depends_on: Vec<Oid>,
+    /// What the names in USING mean; `None` if it was stored below cluster version 4, and nothing was renamed since.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub using_names: Option<crate::QueryNames>,
+    /// The same for WITH CHECK, which may have been written at another time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub check_names: Option<crate::QueryNames>,
+}
+
+impl PolicyDescriptor {
+    /// USING.
+    pub fn using_text(&self) -> Option<crate::StoredText<'_>> {
+        Some(crate::StoredText { text: self.using.as_deref()?, names: self.using_names.as_ref() })
+    }
+
+    /// WITH CHECK.
+    pub fn check_text(&self) -> Option<crate::StoredText<'_>> {
+        Some(crate::StoredText { text: self.check.as_deref()?, names: self.check_names.as_ref() })
+    }
 }
 
 /// Statements that a policy is for.

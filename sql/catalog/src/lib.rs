@@ -66,4 +66,4 @@ pub use shared_map::SharedMap;
 pub use system_column::{SystemColumn, SystemColumns};
 pub use table_statistics::{AnalyzeRuns, ColumnStatistics, IndexStatistics, TableStatistics};
 pub use type_descriptor::{Attribute, Domain, DomainCheck, EnumLabel, RangeDefinition, TypeDescriptor, TypeKind};
-pub use view_descriptor::{CheckOption, MaterializedQuery, NamedRelation, QueryNames, ViewDescriptor};
+pub use view_descriptor::{CheckOption, MaterializedQuery, NamedRelation, QueryNames, StoredText, ViewDescriptor};

@@ -142,6 +142,10 @@ pub struct RoutineDescriptor {
     /// False for those of the first release, which stored `refcursor` as text.
     #[serde(default)]
     pub knows_refcursor: bool,
+    /// What the names in a [standard](Language::StandardSql) body mean; `None` for other bodies, and for one that was stored below
+    /// cluster version 4 while nothing was renamed since.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub names: Option<crate::QueryNames>,
 }
 
 /// The functions behind an aggregate.

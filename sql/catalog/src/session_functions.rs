@@ -207,5 +207,6 @@ fn routine((name, oid, arguments, result): (&str, u32, &[Oid], Oid)) -> RoutineD
         aggregate: None,
         event_triggers: Vec::new(),
         knows_refcursor: true,
+        names: None,
     }
 }

@@ -154,6 +154,35 @@ pub struct WrittenRow<'r> {
     pub was_there: bool,
 }
 
+/// The system columns of OLD or NEW in a trigger, beyond what the table says.
+#[derive(Clone, Debug)]
+pub struct RowVersion {
+    pub ctid: Datum,
+    pub xmin: u32,
+}
+
+impl RowVersion {
+    /// Of the row with this key that a transaction has written.
+    pub fn stored(key: &[u8], writer: u32) -> Self {
+        Self { ctid: place(key), xmin: writer }
+    }
+
+    /// Of a row that is not written yet, or is a view's.
+    pub fn unstored() -> Self {
+        Self { ctid: Datum::Null, xmin: 0 }
+    }
+
+    /// The value of a system column of `row`, which is NULL if the event has no such row.
+    pub fn value(&self, column: SystemColumn, table: Oid, row: &Datum) -> Datum {
+        match column {
+            _ if row.is_null() => Datum::Null,
+            SystemColumn::Ctid => self.ctid.clone(),
+            SystemColumn::Xmin => Datum::Oid(self.xmin),
+            other => other.missing(table),
+        }
+    }
+}
+
 /// The `ctid` of the row with this key.
 pub fn place(key: &[u8]) -> Datum {
     Datum::Extended(Extended::from(types::extended::Tid::of_key(key::own_part(key))))

@@ -33,10 +33,35 @@ pub struct NamedRelation {
     pub columns: Vec<(ColumnId, String)>,
 }
 
+impl NamedRelation {
+    /// What a column was called; `None` for one that was added since.
+    pub fn column_name(&self, column: ColumnId) -> Option<&str> {
+        self.columns.iter().find(|(known, _)| *known == column).map(|(_, name)| name.as_str())
+    }
+}
+
+/// A text of the catalog, with what its names mean. Without that they are looked up whenever it is bound.
+#[derive(Clone, Copy, Debug)]
+pub struct StoredText<'t> {
+    pub text: &'t str,
+    pub names: Option<&'t QueryNames>,
+}
+
 impl QueryNames {
     /// The relation that the query calls by this name.
     pub fn relation(&self, schema: Option<&str>, name: &str) -> Option<&NamedRelation> {
         self.relations.iter().find(|relation| relation.name == name && relation.schema.as_deref() == schema)
+    }
+
+    /// The table of a policy, or the routine of a body, under the name that it had. No text can name its empty schema.
+    pub fn holder(&self) -> Option<&NamedRelation> {
+        self.relations.iter().find(|relation| relation.schema.as_deref() == Some(""))
+    }
+
+    /// Records the [holder](Self::holder).
+    pub fn with_holder(mut self, oid: Oid, name: String, columns: Vec<(ColumnId, String)>) -> Self {
+        self.relations.push(NamedRelation { schema: Some(String::new()), name, home: String::new(), oid, columns });
+        self
     }
 }
 

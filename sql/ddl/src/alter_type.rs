@@ -177,6 +177,7 @@ impl Draft {
                 .with_detail(format!("Column \"{name}\" is a generated column.")));
         }
         self.check_not_in_view(table, name)?;
+        self.check_not_in_definition(table, at)?;
         self.check_not_generated_from(table, at)?;
         if let Some(trigger) = self.triggers_using(table, table.columns[at].id).first() {
             let message = "cannot alter type of a column used in a trigger definition";

@@ -36,12 +36,6 @@ impl Draft {
         }
         table.triggers.iter_mut().filter_map(|trigger| trigger.condition.as_mut()).try_for_each(renamed)?;
         table.published_parts.iter_mut().filter_map(|part| part.filter.as_mut()).try_for_each(renamed)?;
-        let mut policies = std::mem::take(&mut table.access.rows.policies);
-        let context = resolver::BindContext { catalog: &self.catalog, eval: &self.eval };
-        for text in policies.iter_mut().flat_map(|policy| policy.using.iter_mut().chain(&mut policy.check)) {
-            *text = binder::rename_in_policy(text, table, (name, new_name), &context)?;
-        }
-        table.access.rows.policies = policies;
         let keys = table.family.partitioning.iter_mut().flat_map(|partitioning| &mut partitioning.keys);
         keys.filter_map(|key| key.expression.as_mut()).try_for_each(renamed)
     }

@@ -190,9 +190,11 @@ impl Draft {
             Target::RowType(oid) => self.users_of_type(oid.row_type().unwrap_or_default()),
             Target::Attribute(relation, attribute) => self.users_of_attribute(relation, attribute),
             Target::Sequence(oid) => {
-                let mut found = self.defaults_from(oid);
+                let mut found = self.texts_naming_sequence(oid);
                 found.extend(self.views_over(oid));
                 found.extend(self.policies_over(oid));
+                found.extend(self.rules_over(oid));
+                found.extend(self.routines_over(oid));
                 found
             }
             Target::Column(table, column) => self.dependents_of_column(table, column)?,
@@ -241,10 +243,15 @@ impl Draft {
         self.catalog.objects().filter_map(needs).map(normal).collect()
     }
 
-    /// Triggers, views, routines with standard bodies, and expressions of tables that call a routine.
+    /// Triggers, views, rules, policies, routines with standard bodies, and expressions of tables that call a routine.
     pub(crate) fn dependents_of_routine(&self, routine: Oid) -> SqlResult<Vec<Dependent>> {
         let mut found = self.views_over(routine);
         found.extend(self.routines_over(routine));
+        found.extend(self.policies_over(routine));
+        found.extend(self.rules_over(routine));
+        found.extend(
+            self.catalog.routine(routine).into_iter().flat_map(|own| self.conditions_and_defaults_calling(own)),
+        );
         found.extend(self.operators_calling(routine));
         let calls = |(_, known): &(i16, Oid)| *known == routine;
         found.extend(self.operator_classes_with(|class| class.functions.iter().any(calls)));
@@ -404,34 +411,6 @@ impl Draft {
         over.map(|(table, policy)| normal(Target::Policy(table, policy.oid))).collect()
     }
 
-    /// Policies of a table that read one of its columns.
-    fn policies_reading(&self, table: &TableDescriptor, column: ColumnId) -> SqlResult<Vec<Dependent>> {
-        let mut found = Vec::new();
-        for policy in &table.access.rows.policies {
-            for text in policy.using.iter().chain(&policy.check) {
-                let condition = bind::policy(&self.catalog, &self.eval, table, text)?;
-                let target = Target::Policy(table.oid, policy.oid);
-                if reads(table, &condition, column) && !found.iter().any(|known: &Dependent| known.target == target) {
-                    found.push(normal(target));
-                }
-            }
-        }
-        Ok(found)
-    }
-
-    /// Defaults that take their values from a sequence, other than in the column that owns it.
-    fn defaults_from(&self, sequence: Oid) -> Vec<Dependent> {
-        let Some(Descriptor::Sequence(sequence)) = self.catalog.get(sequence) else { return Vec::new() };
-        let text = self.nextval_text(sequence);
-        let mut found = Vec::new();
-        for table in self.tables() {
-            for column in table.columns.iter().filter(|column| column.default.as_deref() == Some(text.as_str())) {
-                found.push(normal(Target::Default(table.oid, column.id)));
-            }
-        }
-        found
-    }
-
     pub(crate) fn type_of_descriptor(&self, oid: Oid) -> Oid {
         match self.catalog.get(oid) {
             Some(Descriptor::Type(found)) => found.type_oid(),
@@ -473,6 +452,7 @@ impl Draft {
             }
         }
         let mut found: Vec<Dependent> = found.into_iter().map(normal).collect();
+        found.extend(self.definitions_naming_type(oid));
         found.extend(self.operators_of_type(&is_of));
         found.extend(self.operator_classes_with(|class| is_of(SqlType::new(class.input))));
         found
@@ -543,7 +523,7 @@ impl Draft {
         // Copies go with the trigger of the whole table.
         let triggers = self.triggers_using(descriptor, column).into_iter().filter(|trigger| trigger.parent.is_none());
         found.extend(triggers.map(|trigger| normal(Target::Trigger(table, trigger.oid))));
-        found.extend(self.policies_reading(descriptor, column)?);
+        found.extend(self.definitions_using(table, column));
         let publications = crate::published_parts::naming(&self.catalog, descriptor, column);
         found.extend(publications.map(|publication| normal(Target::Published(table, publication.oid))));
         found.extend(self.statistics_of(table, Some(column)));

@@ -21,6 +21,7 @@ mod copy_database;
 mod create_table;
 mod databases;
 mod default_privileges;
+mod definitions;
 mod depend;
 mod describe;
 mod drop;
@@ -89,6 +90,7 @@ pub mod table_statistics;
 mod tags;
 pub mod temporary;
 mod text_search;
+mod texts;
 mod trigger_functions;
 mod triggers;
 mod truncate;
@@ -124,6 +126,12 @@ impl Changes<'_> {
         self.draft.authorize(ddl)?;
         self.draft.check_named_types(ddl)?;
         self.choose_table_locks(ddl);
+        let before = definitions::changes_names(ddl).then(|| self.draft.catalog.clone());
+        self.run_authorized(ddl).await?;
+        before.map_or(Ok(()), |before| self.follow_names(&before))
+    }
+
+    async fn run_authorized(&mut self, ddl: &Ddl) -> SqlResult<()> {
         match ddl {
             Ddl::CreateSchema { name, owner, if_not_exists, .. } => {
                 self.create_schema(name.as_deref(), owner.as_ref(), *if_not_exists).await

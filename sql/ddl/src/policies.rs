@@ -3,16 +3,16 @@
 //! Policies are part of their table's descriptor, ordered by name. They say nothing of how rows lie, so the table keeps its
 //! version.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
+use binder::Definition;
 use catalog::{
-    Descriptor, PolicyCommand, PolicyDescriptor, TableDescriptor,
+    Descriptor, PolicyCommand, PolicyDescriptor, QueryNames, StoredText, TableDescriptor,
     rights::{PUBLIC, must_own},
 };
 use plan::{
     AlterPolicy, CreatePolicy, NameParts, RelationKind, RoleName, RowSecurityChange, system_catalog::virtual_table,
 };
-use resolver::BindContext;
 use sql_error::{Notice, SqlError, SqlResult, SqlState};
 use types::Oid;
 
@@ -23,11 +23,9 @@ impl Changes<'_> {
     pub(crate) async fn create_policy(&mut self, create: &CreatePolicy) -> SqlResult<()> {
         let table = self.draft.own_table(&create.table)?;
         self.draft.check_new_policy(&table, &create.name)?;
-        let (mut using, mut check, mut depends_on) = (None, None, Vec::new());
-        for (text, kept) in [(&create.using, &mut using), (&create.check, &mut check)] {
-            *kept = self.draft.policy_text(&table, text.as_deref(), &mut depends_on)?;
-        }
-        let policy = PolicyDescriptor {
+        let (using, using_names) = self.policy_text(&table, create.using.as_deref())?;
+        let (check, check_names) = self.policy_text(&table, create.check.as_deref())?;
+        let mut policy = PolicyDescriptor {
             oid: self.new_oid().await?,
             name: create.name.clone(),
             permissive: create.permissive,
@@ -35,8 +33,11 @@ impl Changes<'_> {
             roles: self.policy_roles(&create.roles)?,
             using,
             check,
-            depends_on,
+            depends_on: Vec::new(),
+            using_names,
+            check_names,
         };
+        policy.depends_on = self.draft.used_by_policy(&table, &policy)?;
         self.change_policies(&table, |policies| policies.push(policy))
     }
 
@@ -64,12 +65,13 @@ impl Changes<'_> {
         if let Some(message) = refused {
             return Err(SqlError::new(SqlState::SyntaxError, message));
         }
-        // What the unchanged condition reads is looked for again.
-        let using = alter.using.clone().or_else(|| known.using.clone());
-        let check = alter.check.clone().or_else(|| known.check.clone());
-        changed.depends_on.clear();
-        changed.using = self.draft.policy_text(&table, using.as_deref(), &mut changed.depends_on)?;
-        changed.check = self.draft.policy_text(&table, check.as_deref(), &mut changed.depends_on)?;
+        if let Some(text) = &alter.using {
+            (changed.using, changed.using_names) = self.policy_text(&table, Some(text))?;
+        }
+        if let Some(text) = &alter.check {
+            (changed.check, changed.check_names) = self.policy_text(&table, Some(text))?;
+        }
+        changed.depends_on = self.draft.used_by_policy(&table, &changed)?;
         self.change_policies(&table, |policies| {
             policies.retain(|policy| policy.oid != changed.oid);
             policies.push(changed);
@@ -163,6 +165,18 @@ impl Changes<'_> {
         self.put(Descriptor::Table(Arc::new(table)))
     }
 
+    /// A condition as it is kept, checked, with what its names mean.
+    fn policy_text(
+        &self,
+        table: &TableDescriptor,
+        text: Option<&str>,
+    ) -> SqlResult<(Option<String>, Option<QueryNames>)> {
+        let Some(text) = text else { return Ok((None, None)) };
+        let text = binder::policy_condition(text, table, &self.draft.bind_context())?;
+        let names = self.names_to_store(Definition::of_policy(table, StoredText { text: &text, names: None }))?;
+        Ok((Some(text), names))
+    }
+
     /// Whom a policy is for; without anybody it is for everybody, as with PUBLIC.
     fn policy_roles(&mut self, names: &[RoleName]) -> SqlResult<Vec<Oid>> {
         if names.is_empty() {
@@ -212,20 +226,13 @@ impl Draft {
         Err(SqlError::new(SqlState::DuplicateObject, message))
     }
 
-    /// A condition as it is kept, checked.
-    fn policy_text(
-        &self,
-        table: &TableDescriptor,
-        text: Option<&str>,
-        depends_on: &mut Vec<Oid>,
-    ) -> SqlResult<Option<String>> {
-        let Some(text) = text else { return Ok(None) };
-        let context = BindContext { catalog: &self.catalog, eval: &self.eval };
-        let condition = binder::policy_condition(text, table, &context)?;
-        depends_on.extend(condition.depends_on);
-        depends_on.sort_unstable();
-        depends_on.dedup();
-        Ok(Some(condition.text))
+    /// The relations and routines that the conditions of a policy use.
+    fn used_by_policy(&self, table: &TableDescriptor, policy: &PolicyDescriptor) -> SqlResult<Vec<Oid>> {
+        let mut used = BTreeSet::new();
+        for stored in policy.using_text().into_iter().chain(policy.check_text()) {
+            used.extend(Definition::of_policy(table, stored).references(&self.bind_context())?.objects);
+        }
+        Ok(used.into_iter().collect())
     }
 }
 

@@ -36,7 +36,10 @@ impl Changes<'_> {
                 let renamed = ViewDescriptor { name: new_name.to_owned(), ..ViewDescriptor::clone(&view) };
                 self.put(Descriptor::View(Arc::new(renamed)))
             }
-            Found::Sequence(sequence) => self.rename_sequence(&sequence, new_name),
+            Found::Sequence(sequence) => {
+                let renamed = SequenceDescriptor { name: new_name.to_owned(), ..SequenceDescriptor::clone(&sequence) };
+                self.put(Descriptor::Sequence(Arc::new(renamed)))
+            }
             Found::Index(table, id) => {
                 let mut table = TableDescriptor::clone(&table);
                 let constraint = table.index(id).and_then(|index| index.constraint);
@@ -55,31 +58,5 @@ impl Changes<'_> {
     fn rename_table(&mut self, table: &TableDescriptor, new_name: &str) -> SqlResult<()> {
         self.draft.check_names_noted(table.oid)?;
         self.put_table(TableDescriptor { name: new_name.to_owned(), ..table.clone() })
-    }
-
-    /// Defaults name the sequence they take values from.
-    fn rename_sequence(&mut self, sequence: &SequenceDescriptor, new_name: &str) -> SqlResult<()> {
-        let renamed = SequenceDescriptor { name: new_name.to_owned(), ..sequence.clone() };
-        let (before, after) = (self.draft.nextval_text(sequence), self.draft.nextval_text(&renamed));
-        self.replace_defaults(&before, &after)?;
-        self.put(Descriptor::Sequence(Arc::new(renamed)))
-    }
-
-    /// Gives columns with this default another one.
-    pub(crate) fn replace_defaults(&mut self, before: &str, after: &str) -> SqlResult<()> {
-        let users: Vec<Arc<TableDescriptor>> = self
-            .draft
-            .tables()
-            .filter(|table| table.columns.iter().any(|column| column.default.as_deref() == Some(before)))
-            .cloned()
-            .collect();
-        for table in users {
-            let mut table = TableDescriptor::clone(&table);
-            for column in table.columns.iter_mut().filter(|column| column.default.as_deref() == Some(before)) {
-                column.default = Some(after.to_owned());
-            }
-            self.put_table(table)?;
-        }
-        Ok(())
     }
 }

@@ -48,6 +48,7 @@ impl Changes<'_> {
             }
             None => routine.oid = self.new_oid().await?,
         }
+        routine.names = binder::Definition::of_body(&routine).map_or(Ok(None), |body| self.names_to_store(body))?;
         let routine = Arc::new(routine);
         // A body may call its own function.
         self.put(Descriptor::Routine(Arc::clone(&routine)))?;
@@ -143,11 +144,11 @@ impl Changes<'_> {
         let Some(found) = self.named_routine(name, false)? else { return Ok(()) };
         self.draft.rights().check_owns(&Descriptor::Routine(Arc::clone(&found)))?;
         let mut routine = RoutineDescriptor::clone(&found);
-        match change {
+        let callers = match change {
             RoutineChange::Options(_) if found.kind == RoutineKind::Aggregate => return Err(is_aggregate(&found)),
-            RoutineChange::Rename(_) | RoutineChange::Schema(_) => self.draft.check_may_move(&found)?,
-            RoutineChange::Options(_) | RoutineChange::Owner(_) | RoutineChange::Comment(_) => {}
-        }
+            RoutineChange::Rename(_) | RoutineChange::Schema(_) => self.draft.callers_to_move(&found)?,
+            RoutineChange::Options(_) | RoutineChange::Owner(_) | RoutineChange::Comment(_) => Vec::new(),
+        };
         match change {
             RoutineChange::Options(options) => {
                 self.draft.check_leakproof(options.leakproof == Some(true))?;
@@ -181,7 +182,11 @@ impl Changes<'_> {
         let answers_anew = computes(&found) != computes(&routine);
         self.put(Descriptor::Routine(Arc::new(routine)))?;
         if is_moved {
-            self.move_function_in_texts((&self.draft.schema_name_of(found.schema), &found.name), (&home, &name))?;
+            self.move_function_in_texts(
+                (&self.draft.schema_name_of(found.schema), &found.name),
+                (&home, &name),
+                &callers,
+            )?;
         }
         if answers_anew { self.rebuild_indexes_calling(found.oid).await } else { Ok(()) }
     }
@@ -267,27 +272,26 @@ impl Draft {
         self.catalog.schema_name(schema).unwrap_or_default().to_owned()
     }
 
-    /// Whether a function can get another name: what depends on it calls it by its name, which must not mean others as well.
-    fn check_may_move(&self, routine: &RoutineDescriptor) -> SqlResult<()> {
-        let by_name = |found: &Target| !matches!(found, Target::Trigger(..) | Target::Operator(..) | Target::Cast(..));
-        // Their texts are changed with it.
-        let can_follow = |found: &Target| {
-            matches!(
-                found,
-                Target::View(_)
-                    | Target::Default(..)
-                    | Target::Column(..)
-                    | Target::Constraint(..)
-                    | Target::DomainCheck(..)
-                    | Target::Index(..)
-            )
+    /// What calls a function by its name, and so has its text changed when it gets another.
+    ///
+    /// # Errors
+    /// 0A000 if the name means other functions as well, or an aggregate is made of it.
+    fn callers_to_move(&self, routine: &RoutineDescriptor) -> SqlResult<Vec<Target>> {
+        let by_name = |found: &Target| match found {
+            Target::Operator(..) | Target::Cast(..) | Target::EventTrigger(..) => false,
+            Target::Trigger(..) => routine.result.oid != Oid::TRIGGER,
+            _ => true,
+        };
+        let can_follow = |found: &Target| match found {
+            Target::Routine(oid) => self.catalog.routine(*oid).is_some_and(|own| own.kind != RoutineKind::Aggregate),
+            other => !matches!(other, Target::OperatorClass(..) | Target::OperatorFamily(..) | Target::Type(_)),
         };
         let users = self.dependents_of_routine(routine.oid)?;
-        let mut users = users.iter().map(|found| &found.target).filter(|found| by_name(found)).peekable();
+        let callers: Vec<Target> = users.iter().map(|found| found.target).filter(by_name).collect();
         let is_only =
             self.catalog.routines_named(&routine.name).filter(|known| known.schema == routine.schema).count() == 1;
-        if users.peek().is_none() || (is_only && users.all(can_follow)) {
-            return Ok(());
+        if callers.is_empty() || (is_only && callers.iter().all(can_follow)) {
+            return Ok(callers);
         }
         Err(SqlError::unsupported("renaming a function that others depend on"))
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use catalog::{Descriptor, SchemaDescriptor, SequenceDescriptor, rights::DefaultScope};
+use catalog::{Descriptor, SchemaDescriptor, rights::DefaultScope};
 use plan::RoleName;
 use sql_error::{SqlError, SqlResult, SqlState};
 
@@ -42,15 +42,8 @@ impl Changes<'_> {
             return Err(SqlError::unsupported("renaming a schema that a view of an earlier version refers to"));
         }
         let renamed = SchemaDescriptor { name: new_name.to_owned(), ..SchemaDescriptor::clone(&schema) };
-        let sequences = self.draft.sequences().filter(|sequence| sequence.schema == schema.oid);
-        let sequences: Vec<(Arc<SequenceDescriptor>, String)> =
-            sequences.map(|sequence| (Arc::clone(sequence), self.draft.nextval_text(sequence))).collect();
         self.remove(schema.oid);
-        self.put(Descriptor::Schema(Arc::new(renamed)))?;
-        for (sequence, before) in sequences {
-            self.replace_defaults(&before, &self.draft.nextval_text(&sequence))?;
-        }
-        Ok(())
+        self.put(Descriptor::Schema(Arc::new(renamed)))
     }
 }
 

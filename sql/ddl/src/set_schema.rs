@@ -56,8 +56,6 @@ impl Changes<'_> {
             }
             Found::Sequence(sequence) => {
                 let moved = SequenceDescriptor { schema: target, ..SequenceDescriptor::clone(&sequence) };
-                let (before, after) = (self.draft.nextval_text(&sequence), self.draft.nextval_text(&moved));
-                self.replace_defaults(&before, &after)?;
                 self.put(Descriptor::Sequence(Arc::new(moved)))
             }
             Found::Index(..) => Ok(()),
@@ -76,10 +74,6 @@ impl Changes<'_> {
             .collect();
         for sequence in owned {
             let moved = SequenceDescriptor { schema: target, ..SequenceDescriptor::clone(&sequence) };
-            let (before, after) = (self.draft.nextval_text(&sequence), self.draft.nextval_text(&moved));
-            for column in table.columns.iter_mut().filter(|column| column.default.as_ref() == Some(&before)) {
-                column.default = Some(after.clone());
-            }
             self.put(Descriptor::Sequence(Arc::new(moved)))?;
         }
         table.schema = target;

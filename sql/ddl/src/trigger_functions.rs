@@ -86,6 +86,7 @@ fn trigger_function((oid, schema, name): (Oid, Oid, &str), owner: Oid, body: Str
         aggregate: None,
         event_triggers: Vec::new(),
         knows_refcursor: true,
+        names: None,
         acl: None,
     }
 }

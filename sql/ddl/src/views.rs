@@ -52,6 +52,7 @@ impl Changes<'_> {
                 view.owner = old.owner;
                 view.access.clone_from(&old.access);
                 view.triggers.clone_from(&old.triggers);
+                view.rules.clone_from(&old.rules);
                 view.defaults.clone_from(&old.defaults);
             }
             _ if create.or_replace && self.draft.relation_exists(schema.oid, &name.name) => {
@@ -141,7 +142,7 @@ impl Changes<'_> {
                 if let Some(text) = default {
                     let context = resolver::BindContext { catalog: &self.draft.catalog, eval: &self.draft.eval };
                     binder::bind_users_expression(text, view.columns[at].1, &context)?;
-                    view.defaults.push((number, text.clone()));
+                    view.defaults.push((number, resolver::Resolver::new(&context, text).pinned_expression(text)?));
                 }
             }
             ViewChange::RenameColumn { name, new_name } => {

@@ -10,8 +10,10 @@ use crate::Host;
 pub struct EvalContext {
     /// Start of the transaction (`now()`): microseconds since 1970-01-01 UTC.
     pub transaction_time: i64,
-    /// Start of the statement: microseconds since 1970-01-01 UTC.
+    /// Start of the statement, which may be one of a routine: microseconds since 1970-01-01 UTC.
     pub statement_time: i64,
+    /// Start of the client's statement (`statement_timestamp()`), likewise.
+    pub client_statement_time: i64,
     /// Session time zone.
     pub time_zone: types::TimeZone,
     /// DateStyle, IntervalStyle, extra_float_digits, bytea_output: how values become text.
@@ -38,6 +40,7 @@ impl EvalContext {
         Self {
             transaction_time: 0,
             statement_time: 0,
+            client_statement_time: 0,
             time_zone: format.time_zone.clone(),
             format,
             user: "".into(),

@@ -204,9 +204,9 @@ impl Writer<'_, '_> {
         for policy in &table.access.rows.policies {
             let from = (POLICY, policy.oid, 0);
             self.add(from, (CLASS, table.oid, 0), 'a');
-            policy.depends_on.iter().for_each(|read| self.add(from, (CLASS, *read, 0), 'n'));
-            for text in policy.using.iter().chain(&policy.check) {
-                self.expression(from, table, text, Some('n'));
+            policy.depends_on.iter().for_each(|read| self.add(from, (self.class_of(*read), *read, 0), 'n'));
+            for stored in policy.using_text().into_iter().chain(policy.check_text()) {
+                self.expression(from, table, &crate::policies::present_text(self.source, table, stored), Some('n'));
             }
         }
     }

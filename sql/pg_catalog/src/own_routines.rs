@@ -111,7 +111,7 @@ pub(crate) fn fill_functions(source: &Source<'_>, rows: &mut Rows) {
             ("prosrc", source_text(routine)),
             ("proacl", acl(source, routine.acl.as_ref())),
         ]);
-        set_arguments(routine, rows);
+        set_arguments(source, routine, rows);
         rows.work_out("proargdefaults", || {
             let defaults =
                 Vec::from_iter(routine.inputs().filter_map(|input| functions::argument_default(source.eval, input)));
@@ -185,7 +185,7 @@ fn kind_of(routine: &RoutineDescriptor) -> char {
 }
 
 /// What is NULL where it says nothing new.
-fn set_arguments(routine: &RoutineDescriptor, rows: &mut Rows) {
+fn set_arguments(source: &Source<'_>, routine: &RoutineDescriptor, rows: &mut Rows) {
     let arguments = &routine.arguments;
     if arguments.iter().any(|argument| argument.mode != ArgumentMode::In) {
         rows.set([
@@ -201,8 +201,8 @@ fn set_arguments(routine: &RoutineDescriptor, rows: &mut Rows) {
         let settings = routine.settings.iter().map(|(name, value)| Datum::text(format!("{name}={value}")));
         rows.set([("proconfig", list(Oid::TEXT, 1, settings))]);
     }
-    if routine.language == Language::StandardSql {
-        rows.set([("prosqlbody", Datum::text(routine.body.as_str()))]);
+    if let Some(body) = functions::own_body(source.eval, routine) {
+        rows.set([("prosqlbody", Datum::text(body))]);
     }
 }
 

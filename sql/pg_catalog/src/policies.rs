@@ -1,6 +1,6 @@
 //! `pg_policy` and `pg_policies`.
 
-use catalog::{PolicyCommand, PolicyDescriptor, TableDescriptor};
+use catalog::{PolicyCommand, PolicyDescriptor, StoredText, TableDescriptor};
 use types::{Datum, Oid};
 
 use crate::{
@@ -35,9 +35,18 @@ fn all<'a>(source: &'a Source<'_>) -> impl Iterator<Item = (&'a TableDescriptor,
     tables(source).flat_map(|table| table.access.rows.policies.iter().map(move |policy| (table, policy)))
 }
 
+/// A condition with the present names of what it uses.
+pub(crate) fn present_text(source: &Source<'_>, table: &TableDescriptor, stored: StoredText<'_>) -> String {
+    let context = resolver::BindContext { catalog: source.catalog, eval: source.eval };
+    binder::Definition::of_policy(table, stored).present_text(&context)
+}
+
+fn condition(source: &Source<'_>, table: &TableDescriptor, stored: Option<StoredText<'_>>) -> Datum {
+    stored.map_or(Datum::Null, |stored| source.expression(table, &present_text(source, table, stored)))
+}
+
 pub(crate) fn fill(source: &Source<'_>, rows: &mut Rows) {
     for (table, policy) in all(source) {
-        let text = |text: &Option<String>| text.as_ref().map_or(Datum::Null, |text| source.expression(table, text));
         rows.add([
             ("oid", oid(policy.oid)),
             ("polname", name(&policy.name)),
@@ -45,15 +54,14 @@ pub(crate) fn fill(source: &Source<'_>, rows: &mut Rows) {
             ("polcmd", code(letter(policy.command))),
             ("polpermissive", Datum::Bool(policy.permissive)),
             ("polroles", array(Oid::OID, 1, policy.roles.iter().map(|role| oid(*role)).collect())),
-            ("polqual", text(&policy.using)),
-            ("polwithcheck", text(&policy.check)),
+            ("polqual", condition(source, table, policy.using_text())),
+            ("polwithcheck", condition(source, table, policy.check_text())),
         ]);
     }
 }
 
 pub(crate) fn shown(source: &Source<'_>, rows: &mut Rows) {
     for (table, policy) in all(source) {
-        let text = |text: &Option<String>| text.as_ref().map_or(Datum::Null, |text| source.expression(table, text));
         let role = |role: &Oid| if *role == Oid::INVALID { name("public") } else { role_name(source, *role) };
         let mut roles: Vec<Datum> = policy.roles.iter().map(role).collect();
         roles.sort_by(types::compare::compare);
@@ -64,8 +72,8 @@ pub(crate) fn shown(source: &Source<'_>, rows: &mut Rows) {
             ("permissive", Datum::text(if policy.permissive { "PERMISSIVE" } else { "RESTRICTIVE" })),
             ("roles", array(Oid::NAME, 1, roles)),
             ("cmd", Datum::text(word(policy.command))),
-            ("qual", text(&policy.using)),
-            ("with_check", text(&policy.check)),
+            ("qual", condition(source, table, policy.using_text())),
+            ("with_check", condition(source, table, policy.check_text())),
         ]);
     }
 }

@@ -10,7 +10,7 @@ use std::{
 };
 
 use binder::{NameConflict, Variable, Variables};
-use catalog::Catalog;
+use catalog::{Catalog, SystemColumn};
 use collation_pass::ParameterCollations;
 use functions::ROW_LIST;
 use plpgsql::tree::{Conflict, CursorArgument, Sql, TypeName};
@@ -80,6 +80,8 @@ struct Table {
 pub(crate) struct Frame {
     slots: Vec<Slot>,
     tables: Vec<Table>,
+    /// System columns of OLD and NEW: the number of the row's variable, and of the one that holds the value.
+    system: Vec<(usize, SystemColumn, usize)>,
     /// Of each slot: the parameters of every statement.
     pub(crate) values: Vec<Datum>,
     scopes: Vec<Scope>,
@@ -106,8 +108,8 @@ impl Frame {
             Conflict::UseVariable => NameConflict::UseVariable,
             Conflict::UseColumn => NameConflict::UseColumn,
         };
-        let (slots, tables, values, scopes, aliases) = Default::default();
-        Self { slots, tables, values, scopes, aliases, conflict, signature: 0, collation: None }
+        let (slots, tables, system, values, scopes, aliases) = Default::default();
+        Self { slots, tables, system, values, scopes, aliases, conflict, signature: 0, collation: None }
     }
 
     /// Begins a block.
@@ -157,6 +159,12 @@ impl Frame {
         // No statement can say this name.
         let slot = self.declare_plain("", Kind::Value(SqlType::new(ROW_LIST)), rows);
         self.tables.push(Table { name: name.to_owned(), columns, slot });
+    }
+
+    /// Gives the row in a variable a system column, which is no field of it.
+    pub(crate) fn declare_system(&mut self, row: usize, column: SystemColumn, value: Datum) {
+        let slot = self.declare_plain("", Kind::Value(column.sql_type()), value);
+        self.system.push((row, column, slot));
     }
 
     /// The relations whose names occur in a text, and the rows of each.
@@ -238,6 +246,11 @@ impl Frame {
 impl Variables for Frame {
     fn find(&self, name: &[String]) -> Option<Variable> {
         let (parameter, parts) = self.look_up(name)?;
+        let is_it = |(row, column, _): &&(usize, SystemColumn, usize)| {
+            *row == parameter && name.get(parts).is_some_and(|field| field == column.name())
+        };
+        let (parameter, parts) =
+            self.system.iter().find(is_it).map_or((parameter, parts), |(.., slot)| (*slot, parts + 1));
         let of = match &self.slots[parameter].kind {
             Kind::Value(sql_type) | Kind::Row(sql_type, _) => VariableType::Value(*sql_type),
             Kind::Record(Some(columns)) => VariableType::Row(columns.to_vec()),

@@ -31,6 +31,8 @@ use crate::{
 pub(crate) struct Program {
     /// As error messages name it: with the types of its arguments.
     pub(crate) shown: String,
+    /// Those that it may ask OLD and NEW for.
+    pub(crate) system_columns: catalog::SystemColumns,
     /// Invalid for DO.
     pub(crate) routine: types::Oid,
     pub(crate) function: Function,
@@ -131,6 +133,7 @@ impl Program {
             function,
             only_computes,
             changes_at_cursors,
+            system_columns: catalog::SystemColumns::named_in(body),
             may_defer: !shows_progress(body),
             texts,
         })

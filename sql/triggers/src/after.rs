@@ -194,7 +194,7 @@ impl Executor<'_> {
         let mut triggers = Vec::new();
         let mut deferred = Vec::new();
         for (number, trigger) in firing {
-            if self.is_wanted(trigger, &old, &new, at).await? {
+            if self.is_wanted((table, trigger), &old, &new, at).await? {
                 let descriptor = &trigger.descriptor;
                 let waits =
                     descriptor.constraint.is_some_and(|deferrable| self.deferral().defers(descriptor.oid, deferrable));
@@ -289,7 +289,7 @@ impl Executor<'_> {
         let StatementEvent { table, event, columns, queuer } = statement;
         for (_, trigger) in table.firing(TriggerTiming::After, false, Occasion { event: *event, columns }) {
             let queuer = RunAs::Queuer(*queuer).enter(at.catalog(), at.eval)?;
-            if self.is_wanted(trigger, &Datum::Null, &Datum::Null, At { eval: &queuer.eval, ..at }).await? {
+            if self.is_wanted((table, trigger), &Datum::Null, &Datum::Null, At { eval: &queuer.eval, ..at }).await? {
                 let mut firing = firing(table, trigger, *event, Datum::Null, Datum::Null);
                 (firing.old_rows, firing.new_rows) = transition_tables(&trigger.descriptor, changed);
                 self.host.fire(&firing).await?;

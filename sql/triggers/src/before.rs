@@ -11,13 +11,16 @@ impl Executor<'_> {
     /// Whether the WHEN of a trigger holds.
     pub(crate) async fn is_wanted(
         &mut self,
-        trigger: &Trigger,
+        (table, trigger): (&TriggeredTable, &Trigger),
         old: &Datum,
         new: &Datum,
         at: At<'_>,
     ) -> SqlResult<bool> {
         let Some(condition) = &trigger.condition else { return Ok(true) };
-        let rows = [old.clone(), new.clone()];
+        let rows = binder::trigger_condition_params(
+            table.relation.oid,
+            [(old, &table.version(old)), (new, &table.version(new))],
+        );
         let over = Over { row: &[], params: &rows, eval: at.eval };
         Ok(matches!(self.host.evaluate(condition, over).await?, Datum::Bool(true)))
     }
@@ -30,7 +33,7 @@ impl Executor<'_> {
         at: At<'_>,
     ) -> SqlResult<()> {
         for (_, trigger) in table.firing(TriggerTiming::Before, false, occasion) {
-            if self.is_wanted(trigger, &Datum::Null, &Datum::Null, at).await? {
+            if self.is_wanted((table, trigger), &Datum::Null, &Datum::Null, at).await? {
                 self.host.fire(&firing(table, trigger, occasion.event, Datum::Null, Datum::Null)).await?;
             }
         }
@@ -65,7 +68,7 @@ impl Executor<'_> {
         let is_delete = occasion.event == TriggerEvent::Delete;
         let (old_row, mut new_row) = (whole(old), whole(new.as_deref()));
         for (_, trigger) in triggers {
-            if !self.is_wanted(trigger, &old_row, &new_row, at).await? {
+            if !self.is_wanted((table, trigger), &old_row, &new_row, at).await? {
                 continue;
             }
             if let Some(after) = &mut self.state().after {
@@ -87,6 +90,18 @@ impl Executor<'_> {
     }
 }
 
+impl TriggeredTable {
+    /// The system columns of a stored row, as far as its values tell them: `ctid` by its primary key, and no writer.
+    fn version(&self, row: &Datum) -> catalog::system_column::RowVersion {
+        let Datum::Record(row) = row else { return catalog::system_column::RowVersion::unstored() };
+        let values: Vec<Datum> = row.iter().map(|(_, value)| value.clone()).collect();
+        let table = self.plan.table();
+        let key = (!table.indexes.is_empty()).then(|| catalog::key::primary_key(table, &values, None).ok()).flatten();
+        let ctid = key.map_or(Datum::Null, |key| catalog::system_column::place(&key));
+        catalog::system_column::RowVersion { ctid, xmin: catalog::system_column::FROZEN }
+    }
+}
+
 /// A trigger that fires, without transition tables.
 pub(crate) fn firing<'f>(
     table: &'f TriggeredTable,
@@ -100,6 +115,11 @@ pub(crate) fn firing<'f>(
         routine: &trigger.routine,
         relation: &table.relation,
         event,
+        old_version: table.version(&old),
+        new_version: match trigger.descriptor.timing {
+            TriggerTiming::After => table.version(&new),
+            TriggerTiming::Before | TriggerTiming::InsteadOf => catalog::system_column::RowVersion::unstored(),
+        },
         old,
         new,
         old_rows: Datum::Null,

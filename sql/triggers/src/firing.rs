@@ -23,6 +23,9 @@ pub struct Firing<'f> {
     /// OLD and NEW; NULL where there is none.
     pub old: Datum,
     pub new: Datum,
+    /// Their system columns.
+    pub old_version: catalog::system_column::RowVersion,
+    pub new_version: catalog::system_column::RowVersion,
     /// Rows of the transition tables.
     pub old_rows: Datum,
     pub new_rows: Datum,

@@ -26,7 +26,7 @@ impl Executor<'_> {
             let table = self.table_with_triggers(table, at)?;
             let occasion = Occasion { event: TriggerEvent::Truncate, columns: &[] };
             for (_, trigger) in table.firing(timing, false, occasion) {
-                if self.is_wanted(trigger, &Datum::Null, &Datum::Null, at).await? {
+                if self.is_wanted((&table, trigger), &Datum::Null, &Datum::Null, at).await? {
                     self.host.fire(&firing(&table, trigger, occasion.event, Datum::Null, Datum::Null)).await?;
                 }
             }

@@ -4,12 +4,15 @@
 
 use std::sync::{Arc, LazyLock};
 
-use resolver::BindContext;
 use binder::bind;
-use catalog::{Catalog, ColumnDescriptor, ColumnId, Descriptor, IndexColumn, IndexDescriptor, IndexId, SchemaDescriptor, TableDescriptor};
+use catalog::{
+    Catalog, ColumnDescriptor, ColumnId, Descriptor, IndexColumn, IndexDescriptor, IndexId, SchemaDescriptor,
+    TableDescriptor,
+};
 use functions::EvalContext;
 use libfuzzer_sys::fuzz_target;
 use parser::{conforming_text, parse, shape};
+use resolver::BindContext;
 use sql_error::SqlState;
 use types::{FormatSettings, Oid, SqlType};
 
@@ -33,6 +36,7 @@ fn context() -> EvalContext {
     EvalContext {
         transaction_time: 0,
         statement_time: 0,
+        client_statement_time: 0,
         time_zone: format.time_zone.clone(),
         format,
         user: Arc::from("postgres"),

@@ -126,6 +126,7 @@ pub(crate) struct SessionState {
     /// Where names were looked up before a transaction of the past.
     pub(super) present: Arc<Snapshot>,
     environment: Environment,
+    pub(super) clock: super::statement_clock::StatementClock,
     /// Typed settings as the frontend asks for them.
     pub(super) format: FormatSettings,
 }
@@ -160,6 +161,7 @@ fn first_context(start: &SessionStart, format: &types::FormatSettings, host: &Ar
     EvalContext {
         transaction_time: 0,
         statement_time: 0,
+        client_statement_time: 0,
         time_zone: format.time_zone.clone(),
         format: format.clone(),
         user: Arc::from(start.user.as_str()),
@@ -214,6 +216,7 @@ impl Session {
             state: SessionState {
                 engine,
                 database: database.oid,
+                clock: Default::default(),
                 host,
                 block,
                 txn: None,
@@ -478,6 +481,7 @@ impl SessionState {
         let mut eval = environment.eval.clone();
         eval.statement_time = now;
         eval.transaction_time = self.txn.as_ref().map_or(now, |txn| txn.started);
+        eval.client_statement_time = self.clock.time(eval.transaction_time);
         if environment.has_domains {
             self.host.eval.store(Some(Arc::new(eval.clone())));
         }

@@ -10,6 +10,7 @@ mod environment;
 mod execute;
 mod prepare;
 mod routines;
+mod statement_clock;
 mod utility;
 mod worker;
 

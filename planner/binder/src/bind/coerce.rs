@@ -170,7 +170,13 @@ impl Binder<'_> {
                 if self.inlines {
                     self.resolver.check_schema_of(&name)?;
                 }
-                self.resolver.relation_oid(&name).map(|oid| oid.0).ok_or_else(|| self.resolver.unknown_relation(&name))
+                // A stored literal is rewritten by a rename, so it gives the present name and not the one that its text knows.
+                let present = name
+                    .schema
+                    .as_ref()
+                    .and_then(|_| resolver::Resolver::new(self.resolver.context, "").relation_oid(&name));
+                let found = present.or_else(|| self.resolver.relation_oid(&name));
+                found.map(|oid| oid.0).ok_or_else(|| self.resolver.unknown_relation(&name))
             }
             Oid::REGPROC | Oid::REGCONFIG | Oid::REGDICTIONARY => {
                 functions::resolve_object(self.resolver.eval_context(), oid, text).or_else(|error| {

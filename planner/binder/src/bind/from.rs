@@ -208,7 +208,13 @@ impl Binder<'_> {
             self.note_relation(name, Oid(fields.first().map_or(0, |field| field.origin.0)), &home, &fields);
         }
         let mut source = match known {
-            Some(known) => stored_source(relation, &fields, table, &known, alias, parent)?,
+            Some(known) => {
+                let mut source = stored_source(relation, &fields, table, &known, alias, parent)?;
+                if let Some(respelling) = self.noted.as_mut().and_then(|noted| noted.respelling.as_mut()) {
+                    respelling.source(&self.resolver, (name, alias), &known, &mut source.scope);
+                }
+                source
+            }
             None => source(relation, fields, table, alias, parent)?,
         };
         source.scope.add_system(hidden.stored);

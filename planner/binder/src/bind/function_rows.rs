@@ -44,6 +44,7 @@ impl Binder<'_> {
         let Some(known) = known else { return source(relation, fields, table, alias, parent) };
         let mut source = stored_source(relation, &fields, table, &known, alias, parent)?;
         source.scope.tables.iter_mut().for_each(|table| table.schema = None);
+        self.respell_rows(&known, &mut source.scope);
         Ok(source)
     }
 

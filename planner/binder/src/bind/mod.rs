@@ -18,6 +18,7 @@ mod crosstab;
 mod ctid;
 mod cursors;
 mod ddl;
+mod definitions;
 mod dml;
 mod expr;
 mod extensions;
@@ -35,6 +36,7 @@ mod partition_key;
 mod partitions;
 mod policies;
 mod query;
+mod respell;
 mod routines;
 mod row_locks;
 mod rows_from;
@@ -59,6 +61,7 @@ use std::{cell::Cell, rc::Rc};
 use catalog::SystemColumns;
 pub use collate::key_collation;
 pub use ddl::bind_domain_check;
+pub use definitions::{Definition, References};
 pub use dml::implied_indexes;
 use parser::Parsed;
 pub use partition_key::{check_partition_hash, check_partition_key, generated_key};
@@ -67,15 +70,16 @@ use plan::{
     Access, Field, Statement,
     limits::{DEPTH_MAX, QUERY_DEPTH_MAX, too_deep},
 };
-pub use policies::{PolicyCondition, bind_policy, policy_condition, rename_in_policy};
+pub use policies::{bind_policy, policy_condition};
 use resolver::{BindContext, Resolver};
 pub use routines::{
     BoundValue, NameConflict, Variable, Variables, bind_sql_body, bind_trigger_condition, bind_value, check_sql_body,
+    trigger_condition_params,
 };
 use sql_error::{SqlError, SqlResult, SqlState};
 pub use standalone::{
     RowUse, bind_constant_expression, bind_conversion, bind_row_expression, bind_users_expression,
-    check_row_expression, names_row, rename_in_expression, row_expression_calls,
+    check_row_expression, names_row, rename_in_expression, rename_table_in_expression, row_expression_calls,
 };
 pub use statement::fields as output_fields;
 pub use stored::{bind_view_query, check_updatable_view, columns_shown};
@@ -204,7 +208,7 @@ pub struct Binder<'a> {
     inherited: changes::Inherited,
     /// Relations whose rules are being applied, with the event.
     rewriting: Vec<(Oid, catalog::TriggerEvent)>,
-    /// Rules do not apply: one is being defined.
+    /// Rules and policies do not apply: a stored text is being defined or examined.
     unruled: bool,
     /// The view that is changed next stands for itself, not for the table below it.
     view_itself: Option<Oid>,

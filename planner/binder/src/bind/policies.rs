@@ -4,118 +4,43 @@
 //! and the role that asks become a condition over its rows ([`Binder::visible_rows`]) and checks of new rows
 //! ([`Binder::row_checks`]). Of permissive policies one must hold, of restrictive ones each.
 
-use std::{ops::ControlFlow, sync::Arc};
+use std::sync::Arc;
 
 use catalog::{
-    PolicyCommand, PolicyDescriptor, TableDescriptor,
+    PolicyCommand, PolicyDescriptor, StoredText, TableDescriptor,
     rights::{PUBLIC, Rights},
 };
-use parser::{
-    edits::Edits,
-    fold,
-    visit::{Visit, Visitor},
-};
+use parser::edits::Edits;
 use plan::{Expr, Relation, RowCheck, all_of};
-use resolver::BindContext;
+use resolver::{BindContext, names::table_fields};
 use sql_error::{SqlError, SqlResult, SqlState};
-use sqlparser::ast::{self};
 use types::{Oid, SqlType};
 
 use crate::bind::{
     Binder,
-    scope::{Clause, Scope},
+    scope::{Clause, Scope, ScopeTable},
+    stored::stored_source,
 };
 
-/// A policy's condition as it is kept.
-#[derive(Clone, Debug)]
-pub struct PolicyCondition {
-    /// Its text, with every relation qualified.
-    pub text: String,
-    /// Relations that its subqueries read.
-    pub depends_on: Vec<Oid>,
-}
-
-/// The condition of a policy over its table's rows.
+/// A condition over a table's rows that may say what a policy may, under the present names.
 pub fn bind_policy(text: &str, table: &TableDescriptor, context: &BindContext<'_>) -> SqlResult<Expr> {
-    let tree = parser::parse_expression(text)?;
     let mut binder = Binder::new(context, text);
     binder.resolver.resolved = true;
-    let scope = Scope::of_table(table, &table.name, 0, None);
-    scope.clause.set(Clause::Policy);
-    binder.boolean(&tree, "POLICY", &scope)
+    binder.policy_text(table, StoredText { text, names: None })
 }
 
-/// The condition of a policy after a column of its table, which has the new name already, was renamed. In subqueries the name
-/// may be that of another table's column: there it is changed only if nothing else has it.
-pub fn rename_in_policy(
-    text: &str,
-    table: &TableDescriptor,
-    (name, new_name): (&str, &str),
-    context: &BindContext<'_>,
-) -> SqlResult<String> {
-    let renamed = |everywhere: bool| -> SqlResult<String> {
-        let edits = Edits::new(text);
-        let mut renaming = Renaming { edits, table: &table.name, name, new_name, everywhere, depth: 0 };
-        let _ = parser::parse_expression(text)?.visit(&mut renaming);
-        Ok(renaming.edits.finish())
-    };
-    let outside = renamed(false)?;
-    if bind_policy(&outside, table, context).is_ok() { Ok(outside) } else { renamed(true) }
-}
-
-struct Renaming<'r> {
-    edits: Edits<'r>,
-    table: &'r str,
-    name: &'r str,
-    new_name: &'r str,
-    /// Bare names in subqueries, too.
-    everywhere: bool,
-    /// Subqueries around.
-    depth: usize,
-}
-
-impl Visitor for Renaming<'_> {
-    fn pre_visit_query(&mut self, _: &ast::Query) -> ControlFlow<()> {
-        self.depth += 1;
-        ControlFlow::Continue(())
-    }
-
-    fn post_visit_query(&mut self, _: &ast::Query) -> ControlFlow<()> {
-        self.depth -= 1;
-        ControlFlow::Continue(())
-    }
-
-    fn pre_visit_expr(&mut self, expr: &ast::Expr) -> ControlFlow<()> {
-        let ident = match expr {
-            ast::Expr::Identifier(ident) if self.depth == 0 || self.everywhere => Some(ident),
-            ast::Expr::CompoundIdentifier(parts) => match parts.as_slice() {
-                [.., table, column] if fold(table) == self.table => Some(column),
-                _ => None,
-            },
-            _ => None,
-        };
-        if let Some(ident) = ident.filter(|ident| fold(ident) == self.name) {
-            self.edits.rename(ident, self.new_name);
-        }
-        ControlFlow::Continue(())
-    }
-}
-
-/// Checks the condition of a policy on a table.
-pub fn policy_condition(text: &str, table: &TableDescriptor, context: &BindContext<'_>) -> SqlResult<PolicyCondition> {
+/// Checks the condition of a policy on a table, and answers it with every relation qualified.
+pub fn policy_condition(text: &str, table: &TableDescriptor, context: &BindContext<'_>) -> SqlResult<String> {
     let tree = parser::parse_expression(text)?;
     let mut binder = Binder::new(context, text);
     let scope = Scope::of_table(table, &table.name, 0, None);
     scope.clause.set(Clause::Policy);
     let condition = binder.expr(&tree, &scope)?;
     binder.condition(condition, "POLICY")?;
-    let mut depends_on = std::mem::take(&mut binder.relations);
-    depends_on.sort_unstable();
-    depends_on.dedup();
     let mut edits = Edits::new(text);
     binder.resolver.qualify_relations(&tree, &mut edits)?;
     binder.resolver.qualify_own_calls(&mut edits);
-    Ok(PolicyCondition { text: binder.resolver.pinned_expression(&edits.finish())?, depends_on })
+    binder.resolver.pinned_expression(&edits.finish())
 }
 
 /// What a role is allowed to see and write of one table.
@@ -143,11 +68,11 @@ impl Binder<'_> {
                 continue;
             }
             for policy in &policies.restrictive {
-                conditions.extend(self.bound_policy(table, policy.using.as_deref())?);
+                conditions.extend(self.bound_policy(table, policy.using_text())?);
             }
             let mut any = Vec::new();
             for policy in &policies.permissive {
-                any.extend(self.bound_policy(table, policy.using.as_deref())?);
+                any.extend(self.bound_policy(table, policy.using_text())?);
             }
             conditions.push(one_of(any));
         }
@@ -202,18 +127,17 @@ impl Binder<'_> {
         using: bool,
         checks: &mut Vec<RowCheck>,
     ) -> SqlResult<()> {
-        let text = |policy: &PolicyDescriptor| match using {
-            true => policy.using.clone(),
-            false => policy.check.clone().or_else(|| policy.using.clone()),
-        };
+        fn text(policy: &PolicyDescriptor, using: bool) -> Option<StoredText<'_>> {
+            policy.check_text().filter(|_| !using).or_else(|| policy.using_text())
+        }
         let policies = self.policies_for(table, command);
         let mut any = Vec::new();
         for policy in &policies.permissive {
-            any.extend(self.bound_policy(table, text(policy).as_deref())?);
+            any.extend(self.bound_policy(table, text(policy, using))?);
         }
         checks.push(RowCheck { policy: None, condition: one_of(any) });
         for policy in &policies.restrictive {
-            let condition = self.bound_policy(table, text(policy).as_deref())?;
+            let condition = self.bound_policy(table, text(policy, using))?;
             checks.extend(condition.map(|condition| RowCheck { policy: Some(policy.name.clone()), condition }));
         }
         Ok(())
@@ -224,7 +148,7 @@ impl Binder<'_> {
     /// # Errors
     /// 42501 if they do and `row_security` is off.
     pub(super) fn is_filtered(&self, table: &TableDescriptor) -> SqlResult<bool> {
-        if !table.access.rows.enabled {
+        if !table.access.rows.enabled || self.unruled {
             return Ok(false);
         }
         let rights = self.acting_rights();
@@ -261,25 +185,40 @@ impl Binder<'_> {
     }
 
     /// A policy's condition over the table's rows. Its names were resolved when it was made.
-    fn bound_policy(&mut self, table: &Arc<TableDescriptor>, text: Option<&str>) -> SqlResult<Option<Expr>> {
-        let Some(text) = text else { return Ok(None) };
+    fn bound_policy(
+        &mut self,
+        table: &Arc<TableDescriptor>,
+        stored: Option<StoredText<'_>>,
+    ) -> SqlResult<Option<Expr>> {
+        let Some(stored) = stored else { return Ok(None) };
         if self.policing.contains(&table.oid) {
             let message = format!("infinite recursion detected in policy for relation \"{}\"", table.name);
             return Err(SqlError::new(SqlState::InvalidObjectDefinition, message));
         }
-        let tree = parser::parse_expression(text)?;
-        let scope = Scope::of_table(table, &table.name, 0, None);
-        scope.clause.set(Clause::Policy);
-        let (outside, stored) = (std::mem::take(&mut self.ctes), self.resolver.stored.take());
         let variables = self.variables.take();
-        let resolved = std::mem::replace(&mut self.resolver.resolved, true);
         self.policing.push(table.oid);
-        let condition = self.boolean(&tree, "POLICY", &scope);
+        let condition = self.inside_text(stored.text, |binder| {
+            binder.know(stored.names);
+            binder.policy_text(table, stored)
+        });
         self.policing.pop();
-        self.resolver.resolved = resolved;
         self.variables = variables;
-        (self.ctes, self.resolver.stored) = (outside, stored);
         condition.map(Some)
+    }
+
+    /// Binds such a condition, to which its table has the names that it had then.
+    pub(super) fn policy_text(&mut self, table: &TableDescriptor, stored: StoredText<'_>) -> SqlResult<Expr> {
+        let scope = match stored.names.and_then(|names| names.holder()) {
+            None => Scope::of_table(table, &table.name, 0, None),
+            Some(known) => {
+                let named = ScopeTable { row_type: table.oid.row_type().unwrap_or_default(), ..ScopeTable::plain("") };
+                let mut scope = stored_source(Relation::Unit, &table_fields(table), named, known, None, None)?.scope;
+                self.respell_rows(known, &mut scope);
+                scope
+            }
+        };
+        scope.clause.set(Clause::Policy);
+        self.boolean(&parser::parse_expression(stored.text)?, "POLICY", &scope)
     }
 }
 

@@ -244,6 +244,16 @@ impl<'a> Scope<'a> {
         }
     }
 
+    /// The column that a name of one or more parts stands for, with its relation.
+    pub(super) fn named(&self, parts: &[String]) -> Option<(&ScopeColumn, Option<&ScopeTable>)> {
+        let mut parts_back = parts.iter().rev();
+        let (name, table, schema) = (parts_back.next()?, parts_back.next(), parts_back.next().cloned());
+        match self.find_here(table.map(|table| (&schema, table.as_str())), name).ok()? {
+            Some(column) => Some((column, column.table.map(|at| &self.tables[at]))),
+            None => self.parent?.named(parts),
+        }
+    }
+
     fn find_here(&self, qualifier: Option<(&Option<String>, &str)>, name: &str) -> SqlResult<Option<&ScopeColumn>> {
         let fits = |column: &&ScopeColumn| match qualifier {
             None => {

@@ -225,6 +225,9 @@ impl Binder<'_> {
                         return Err(self.resolver.at(item.span(), SqlError::new(SqlState::SyntaxError, message)));
                     }
                     let columns = scope.columns.iter().filter(|column| column.bare && !column.is_hidden());
+                    if let Some(respelling) = self.respelling() {
+                        respelling.star(options.wildcard_token.0.span.start, columns.clone(), scope);
+                    }
                     items.extend(columns.map(|column| self.star_item(column)));
                 }
                 SelectItem::QualifiedWildcard(kind, options) => {
@@ -257,7 +260,11 @@ impl Binder<'_> {
             items.extend(self.row_fields(&row)?.into_iter().map(|(field, expr)| Item { expr, field }));
             return Ok(());
         };
+        if let Some(respelling) = self.respelling() {
+            respelling.star(name.span.start, found.shown_columns(table), found);
+        }
         if depth > 0 {
+            found.shown_columns(table).for_each(|column| self.note_column(column.origin));
             let columns = found.table_columns(table, depth).into_iter();
             items.extend(columns.map(|(name, column)| item_of(column, name, scope)));
             return Ok(());

@@ -324,3 +324,20 @@ pub fn rename_in_expression(text: &str, name: &str, new_name: &str) -> SqlResult
     });
     Ok(edits.finish())
 }
+
+/// An expression over a table's row after the table, which has its new name already, was renamed.
+pub fn rename_table_in_expression(text: &str, table: &TableDescriptor, old_name: &str) -> SqlResult<String> {
+    let mut edits = Edits::new(text);
+    let _ = visit_expressions(&parser::parse_expression(text)?, |expr| {
+        let ident = match expr {
+            ast::Expr::Identifier(row) => Some(row).filter(|_| table.position_by_name(old_name).is_none()),
+            ast::Expr::CompoundIdentifier(parts) => parts.iter().nth_back(1),
+            _ => None,
+        };
+        if let Some(ident) = ident.filter(|ident| fold(ident) == old_name) {
+            edits.rename(ident, &table.name);
+        }
+        ControlFlow::<()>::Continue(())
+    });
+    Ok(edits.finish())
+}

@@ -9,7 +9,7 @@ pub use super::{
     clause::Clause,
     expr::{Shape, function_name, is_hypothetical},
     query::{order_items, plain_query, sort_key},
-    routines::bind_shown_condition,
+    routines::{bind_shown_condition, trigger_condition_param},
     scope::{CallKind, Scope, ScopeColumn},
     select::{Item, named_windows},
     standalone::{bind_shown, bind_value_shown},

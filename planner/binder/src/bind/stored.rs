@@ -1,4 +1,4 @@
-//! Queries that the catalog keeps: those of views.
+//! Queries that the catalog keeps: those of views, and of the other [definitions](super::definitions).
 //!
 //! A view goes on to mean what it meant when it was made, whatever is renamed, added or hidden by other names afterwards. So
 //! its text is kept as it was written, beside a list of what the names in it stand for ([`QueryNames`]). While such a query is
@@ -17,7 +17,9 @@ use types::{CastContext, Oid};
 use crate::bind::{
     Binder,
     from::{Source, too_many_aliases},
+    respell::Respelling,
     scope::{Clause, Scope, ScopeColumn, ScopeTable},
+    search::HIDDEN,
     uses::Read,
 };
 
@@ -25,6 +27,8 @@ use crate::bind::{
 #[derive(Debug, Default)]
 pub(super) struct Noted {
     pub(super) names: QueryNames,
+    /// The text is bound to be written with the present names.
+    pub(super) respelling: Option<Respelling>,
 }
 
 impl Noted {
@@ -46,7 +50,7 @@ impl Binder<'_> {
     /// Notes what a name in a query stands for.
     pub(super) fn note_relation(&mut self, name: &Name, relation: Oid, home: &str, fields: &[Field]) {
         let Some(noted) = &mut self.noted else { return };
-        if self.resolver.stored.is_some() || noted.names.relation(name.schema.as_deref(), &name.name).is_some() {
+        if noted.names.relation(name.schema.as_deref(), &name.name).is_some() {
             return;
         }
         let columns = fields.iter().map(|field| (ColumnId(field.origin.1), field.name.clone())).collect();
@@ -59,7 +63,7 @@ impl Binder<'_> {
         let home = self.resolver.schema_name(home);
         let Some(noted) = &mut self.noted else { return };
         self.relations.push(relation);
-        if self.resolver.stored.is_some() || noted.names.relation(name.schema.as_deref(), &name.name).is_some() {
+        if noted.names.relation(name.schema.as_deref(), &name.name).is_some() {
             return;
         }
         let (schema, name) = (name.schema.clone(), name.name.clone());
@@ -81,7 +85,6 @@ impl Binder<'_> {
     /// Notes that a query reads a column.
     pub(super) fn note_column(&mut self, origin: (u32, u16)) {
         if let Some(noted) = &mut self.noted
-            && self.resolver.stored.is_none()
             && origin.0 != 0
         {
             noted.names.columns.push((Oid(origin.0), ColumnId(origin.1)));
@@ -89,6 +92,37 @@ impl Binder<'_> {
                 self.relations.push(Oid(origin.0));
             }
         }
+    }
+
+    /// The edits of a text that is bound to be written with the present names.
+    pub(super) fn respelling(&mut self) -> Option<&mut Respelling> {
+        self.noted.as_mut()?.respelling.as_mut()
+    }
+
+    /// Tells those of a relation whose columns have no aliases.
+    pub(super) fn respell_rows(&self, known: &NamedRelation, scope: &mut Scope<'_>) {
+        if let Some(respelling) = self.noted.as_ref().and_then(|noted| noted.respelling.as_ref()) {
+            respelling.rows(known, scope);
+        }
+    }
+
+    /// Has the names in the text that is bound next mean what was recorded, if anything was.
+    pub(super) fn know(&mut self, names: Option<&QueryNames>) {
+        let as_view =
+            |names: &QueryNames| ViewDescriptor::of_text(Oid::INVALID, Oid::INVALID, String::new(), names.clone());
+        self.resolver.stored = names.map(|names| Arc::new(as_view(names)));
+    }
+
+    /// Binds another stored text than the statement's own: it sees no WITH query around it, and nothing is noted of it.
+    pub(super) fn inside_text<T>(&mut self, text: &str, bind: impl FnOnce(&mut Self) -> T) -> T {
+        let (outside, around) = (std::mem::take(&mut self.ctes), self.resolver.stored.take());
+        let noted = self.noted.as_mut().map(std::mem::take);
+        let resolved = std::mem::replace(&mut self.resolver.resolved, true);
+        let system = self.system_columns.replace(Some(SystemColumns::named_in(text)));
+        let bound = bind(self);
+        self.system_columns.set(system);
+        (self.ctes, self.resolver.stored, self.noted, self.resolver.resolved) = (outside, around, noted, resolved);
+        bound
     }
 
     /// Whether the query that is being bound is one of the catalog, or going to be.
@@ -109,18 +143,17 @@ impl Binder<'_> {
 
     /// Binds something of a view: in the name of its owner, unless it says otherwise.
     pub(super) fn inside_view<T>(&mut self, view: &Arc<ViewDescriptor>, bind: impl FnOnce(&mut Self) -> T) -> T {
-        let outside = std::mem::take(&mut self.ctes);
-        let around = self.resolver.stored.replace(Arc::clone(view));
-        let resolved = std::mem::replace(&mut self.resolver.resolved, true);
-        let system = self.system_columns.replace(Some(SystemColumns::named_in(&view.query)));
         let role = (view.security_invoker != Some(true)).then_some(view.owner);
-        let bound = self.acting_as(role, bind);
-        self.system_columns.set(system);
-        self.resolver.resolved = resolved;
-        self.resolver.stored = around;
-        self.ctes = outside;
-        bound
+        self.inside_text(&view.query, |binder| {
+            binder.resolver.stored = Some(Arc::clone(view));
+            binder.acting_as(role, bind)
+        })
     }
+}
+
+/// What a stored text calls a column. One that was added since has a name that nobody can write, and is no part of `*`.
+pub(super) fn name_then(known: &NamedRelation, column: ColumnId) -> String {
+    known.column_name(column).map_or_else(|| format!("{HIDDEN}\0{}", column.0), str::to_owned)
 }
 
 /// The query of a view, with columns of the view's types.

@@ -1,7 +1,7 @@
 //! Conditions go down to where they can be applied first; trees of inner joins are put in order on the way.
 //!
 //! Volatile conditions stay where they are. A condition never passes a LIMIT, and passes an aggregate or window only if it
-//! reads nothing but the group or partition.
+//! reads nothing but the group or partition. It passes the fence of a policy or security barrier only if nothing in it can leak.
 
 use std::collections::BTreeSet;
 
@@ -113,10 +113,9 @@ pub(super) fn divide(conditions: Vec<Expr>, test: impl Fn(&BTreeSet<usize>) -> b
 
 fn filter(folding: &Folding<'_>, input: Rel, own: Vec<Expr>, above: Vec<Expr>) -> Rel {
     if own.iter().all(is_fence) {
-        let (leaky, safe): (Vec<Expr>, Vec<Expr>) =
-            above.into_iter().partition(|condition| is_volatile(condition) || is_leaky(condition));
+        let (leaky, safe): (Vec<Expr>, Vec<Expr>) = above.into_iter().partition(|condition| leaks(condition, &input));
         let input = push(folding, input, safe);
-        return if leaky.is_empty() { input } else { input.filter(own).filter(leaky) };
+        return if matches!(input.node, Node::Empty) { input } else { input.filter(own).filter(leaky) };
     }
     let (volatile, mut down): (Vec<Expr>, Vec<Expr>) = own.into_iter().partition(is_volatile);
     if volatile.is_empty() {
@@ -125,6 +124,40 @@ fn filter(folding: &Folding<'_>, input: Rel, own: Vec<Expr>, above: Vec<Expr>) -
     }
     // What comes from above must not change for which rows the volatile condition runs.
     push(folding, input, down).filter(volatile).filter(above)
+}
+
+/// Whether a condition over a relation could tell of its rows, as it is or with what computes the columns in their place.
+fn leaks(condition: &Expr, rel: &Rel) -> bool {
+    is_volatile(condition) || is_leaky(condition) || columns_of(condition).into_iter().any(|at| column_leaks(rel, at))
+}
+
+/// Follows a column down as far as [`push`] takes a condition on it.
+fn column_leaks(rel: &Rel, at: usize) -> bool {
+    match &rel.node {
+        Node::Project { input, exprs } => leaks(&exprs[at], input),
+        Node::Aggregate(aggregate) => aggregate.groups.get(at).is_some_and(|group| leaks(group, &aggregate.input)),
+        Node::Join { left, right, .. } => match at.checked_sub(left.arity()) {
+            None => column_leaks(left, at),
+            Some(at) => column_leaks(right, at),
+        },
+        Node::SetOperation { left, right, .. } => column_leaks(left, at) || column_leaks(right, at),
+        Node::Filter { input, .. }
+        | Node::Sort { input, .. }
+        | Node::Distinct { input, .. }
+        | Node::Window { input, .. }
+        | Node::Apply { input, .. }
+        | Node::ProjectSet { input, .. }
+        | Node::Lateral { left: input, .. }
+        | Node::With { body: input, .. } => at < input.arity() && column_leaks(input, at),
+        Node::Limit { .. }
+        | Node::Recursive { .. }
+        | Node::Unit
+        | Node::Empty
+        | Node::Scan(_)
+        | Node::Values(_)
+        | Node::Shared(_)
+        | Node::Virtual(_) => false,
+    }
 }
 
 fn project(folding: &Folding<'_>, input: Rel, exprs: Vec<Expr>, columns: Vec<Column>, conditions: Vec<Expr>) -> Rel {

@@ -16,6 +16,7 @@ impl<'r> Estimator<'r> {
     /// The fraction of a relation's rows for which a condition holds.
     pub(crate) fn selectivity(&self, condition: &Expr, rel: &'r Rel) -> f64 {
         match condition {
+            _ if crate::expr::is_fence(condition) => 1.0,
             Expr::Call { function, args, .. } => match (function.operator, args.as_slice()) {
                 (Some(symbol), [left, right]) => self.comparison(symbol, left, right, rel),
                 _ => OTHER,

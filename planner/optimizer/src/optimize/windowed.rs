@@ -74,6 +74,7 @@ pub(super) fn rewrite(folding: &Folding<'_>, rel: &mut Rel, is_limited: bool) {
 /// How often a subquery runs for the rows of a relation. Where a table is read whole anyway, it costs little to overestimate that.
 fn runs(rel: &Rel) -> f64 {
     let pessimistic = match &rel.node {
+        _ if let Some(input) = rel.fenced() => runs(input),
         Node::Project { input, .. } => runs(input),
         Node::Aggregate(aggregate) if !aggregate.groups.is_empty() => {
             Some(runs(&aggregate.input)).filter(|pessimistic| *pessimistic > rows(&aggregate.input)).unwrap_or(0.0)

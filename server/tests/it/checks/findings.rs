@@ -78,6 +78,38 @@ fn rows_are_tested_against_their_constraints() {
 }
 
 #[test]
+fn values_are_tested_against_the_types_of_their_columns() {
+    with_database(|db| async move {
+        db.run(
+            "CREATE DOMAIN positive AS int CHECK (VALUE > 0); CREATE DOMAIN small AS positive NOT NULL CHECK (VALUE < 10);
+             CREATE TABLE t (id int PRIMARY KEY, code varchar(5), price numeric(4, 2), total numeric, n small, list positive[]);
+             CREATE TABLE lax (id int PRIMARY KEY, code text, price numeric, total int, n int, list int[]);
+             INSERT INTO t SELECT n, 'äöüäö', 99.99, 1, 9, '{1,NULL}' FROM generate_series(1, 9) n;
+             ALTER DOMAIN small ADD CHECK (VALUE < 5) NOT VALID;
+             INSERT INTO lax VALUES (1, 'abcdef', 1, NULL, 1, NULL), (2, '', 100, NULL, 1, NULL), (3, '', 0.001, NULL, 1, NULL),
+                 (4, '', 1, 5, 1, NULL), (5, '', 1, NULL, 0, NULL), (6, '', 1, NULL, 10, NULL), (7, '', 1, NULL, NULL, NULL),
+                 (8, '', 1, NULL, 1, '{1,-1}')",
+        )
+        .await;
+        assert_eq!(db.findings("t").await, "");
+        let (own, foreign) = (db.entries("t_pkey").await, db.entries("lax_pkey").await);
+        db.plant(own.into_iter().zip(foreign).map(|((key, _), (_, row))| (key, Some(row)))).await;
+        assert_eq!(
+            db.findings("t").await,
+            "code: invalid value ×1, list: domain violation ×1, n: domain violation ×3, price: invalid value ×2, \
+             total: invalid value ×1"
+        );
+        let detail = db.value("SELECT detail FROM sharddb_check('t') WHERE object_name = 'code'").await;
+        assert_eq!(detail, "The value is too long in the row with (id)=(1).");
+        let written_again = db.sql.batch_execute("UPDATE t SET price = 2 WHERE id = 1").await.expect_err("a misfit");
+        assert_eq!(written_again.code().map(|code| code.code()), Some("XX000"));
+        db.run("UPDATE t SET code = left(code, 5) WHERE id = 1").await;
+        db.repair("t").await;
+        assert_eq!(db.value("SELECT array_agg(id ORDER BY id) FROM t").await, "{1,9}");
+    });
+}
+
+#[test]
 fn a_damaged_index_of_the_parent_neither_makes_nor_hides_an_orphan() {
     with_database(|db| async move {
         db.run(

@@ -1,13 +1,14 @@
-//! Tests every row against its primary key, NOT NULL, CHECK and foreign keys. Constraints that are NOT VALID are skipped.
+//! Tests every row against its primary key, the types of its columns, NOT NULL, CHECK and foreign keys. Constraints that are NOT VALID are skipped.
 
 use bytes::Bytes;
 use catalog::{ConstraintKind, key};
 use kv::BoxFuture;
-use plan::{Expr, walk::needs_session};
+use plan::Expr;
+use resolver::BindContext;
 use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
-use super::{Problem, TableCheck, foreign_keys::References};
+use super::{Problem, TableCheck, foreign_keys::References, values::Demands};
 use crate::{bind, rows::PartDecoder};
 
 /// Evaluates the conditions that call routines, as only a session can.
@@ -21,21 +22,30 @@ impl<'a> TableCheck<'a> {
     pub async fn check_rows(&mut self, conditions: &mut dyn Conditions) -> SqlResult<()> {
         let (checks, mut references) = (self.checks()?, References::of(self.table, self.catalog)?);
         let mut decoder = PartDecoder::new(self.table, 0..self.table.columns.len())?;
+        let context = BindContext { catalog: self.catalog, eval: self.context.session };
+        let demands = self.table.columns.iter().map(|column| Demands::of(column.sql_type, &context));
+        let demands = demands.collect::<SqlResult<Vec<_>>>()?;
         let mut rows = self.reader.scan(self.table, key::PRIMARY_INDEX).await?;
-        while let Some((row_key, row)) = self.reader.next_row(&mut rows, &mut decoder).await? {
-            self.check_row_key(&row_key, &row)?;
-            for (column, value) in self.table.columns.iter().zip(&row) {
-                if column.not_null && value.is_null() {
-                    self.violated((&column.name, Problem::NullValue), "The column is NULL in", (&row_key, &row));
+        while let Some((row_key, stored)) = self.reader.next(&mut rows).await? {
+            let (row, unreadable) = self.reader.decode_readable(&mut decoder, &row_key, stored).await?;
+            let (found, mut is_typed) = ((&row_key[..], &row[..]), true);
+            for ((column, value), demands) in self.table.columns.iter().zip(&row).zip(&demands) {
+                if !self.check_type(column, Some(value).filter(|_| !unreadable.contains(&column.id)), found) {
+                    is_typed = false;
+                } else if column.not_null && value.is_null() {
+                    self.violated((&column.name, Problem::NullValue), "The column is NULL in", found);
+                } else if !self.satisfies(demands, value, conditions).await? {
+                    self.violated((&column.name, Problem::DomainViolation), "The value violates its domain in", found);
                 }
             }
+            // Nothing can be computed from a value that its column cannot hold.
+            if !is_typed {
+                continue;
+            }
+            self.check_row_key(&row_key, &row)?;
             for (name, condition) in &checks {
-                let value = match needs_session(condition) {
-                    true => conditions.value(condition, &row).await?,
-                    false => self.context.value(condition, &row)?,
-                };
-                if matches!(value, Datum::Bool(false)) {
-                    self.violated((name, Problem::CheckViolation), "The condition is false for", (&row_key, &row));
+                if self.is_false(condition, &row, conditions).await? {
+                    self.violated((name, Problem::CheckViolation), "The condition is false for", found);
                 }
             }
             references.add(self, &row_key, &row).await?;
@@ -85,7 +95,7 @@ impl<'a> TableCheck<'a> {
         Ok(())
     }
 
-    fn violated(&mut self, (object, problem): (&str, Problem), what: &str, row: (&[u8], &[Datum])) {
+    pub(super) fn violated(&mut self, (object, problem): (&str, Problem), what: &str, row: (&[u8], &[Datum])) {
         if self.findings.count(object, problem) {
             let detail = format!("{what} {}.", self.findings.row_name(row));
             self.findings.list((object, problem), detail, Some(row));

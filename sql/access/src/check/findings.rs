@@ -38,6 +38,9 @@ pub enum Problem {
     OrphanRow,
     CheckViolation,
     NullValue,
+    /// A value is of another type than its column, or exceeds its length or precision.
+    InvalidValue,
+    DomainViolation,
 }
 
 impl Problem {
@@ -52,6 +55,8 @@ impl Problem {
             Self::OrphanRow => "orphan row",
             Self::CheckViolation => "check violation",
             Self::NullValue => "null value",
+            Self::InvalidValue => "invalid value",
+            Self::DomainViolation => "domain violation",
         }
     }
 
@@ -158,7 +163,7 @@ impl<'a> Findings<'a> {
         }
         let readable = Readable::of(self.table, self.caller);
         let equality = |id| {
-            let at = self.table.position(id).filter(|_| readable.has(id))?;
+            let at = self.table.position(id).filter(|at| readable.has(id) && !row[*at].is_null())?;
             let column = &self.table.columns[at];
             let value = quote_literal(&datum_text(&row[at], column.sql_type, &self.caller.format));
             Some(format!("{} = {value}", quote_identifier(&column.name)))

@@ -12,6 +12,7 @@ mod findings;
 mod foreign_keys;
 mod indexes;
 mod reader;
+mod values;
 
 use catalog::{Catalog, TableDescriptor};
 pub use constraints::Conditions;

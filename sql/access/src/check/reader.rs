@@ -3,7 +3,7 @@
 use std::{num::NonZeroU32, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use catalog::{IndexId, TableDescriptor, key};
+use catalog::{ColumnId, IndexId, TableDescriptor, key};
 use catalog_store::{Snapshot, Store};
 use kv::{Isolation, KeyValue, ScanOptions, TxnOptions};
 use sql_error::SqlResult;
@@ -114,8 +114,18 @@ impl CheckReader {
         key: &Bytes,
         value: Bytes,
     ) -> SqlResult<Vec<Datum>> {
+        Ok(self.decode_readable(decoder, key, value).await?.0)
+    }
+
+    /// The same, and the columns whose fields are no values of their types. These read as NULL, so that the check goes on.
+    pub(super) async fn decode_readable(
+        &mut self,
+        decoder: &mut PartDecoder,
+        key: &Bytes,
+        value: Bytes,
+    ) -> SqlResult<(Vec<Datum>, Vec<ColumnId>)> {
         let value = expand_seen(&mut self.txn, key, value, decoder.columns()).await?;
-        Ok(decoder.decode(&value)?.to_vec())
+        decoder.decode_readable(&value)
     }
 
     /// Waits until the earlier keys are paid for, and charges these. Idle time earns no credit.

@@ -94,6 +94,12 @@ impl PartDecoder {
         self.decoder.decode_into(value, &self.positions, &mut self.row)?;
         Ok(&mut self.row)
     }
+
+    /// The row with NULL for each field that is no value of its column's type, and those columns.
+    pub fn decode_readable(&mut self, value: &[u8]) -> SqlResult<(Vec<Datum>, Vec<ColumnId>)> {
+        let unreadable = self.decoder.decode_readable(value, &self.positions, &mut self.row)?;
+        Ok((self.row.clone(), unreadable))
+    }
 }
 
 impl IndexPlan {

@@ -119,7 +119,7 @@ impl Recorder {
         step: fn(Row) -> Step,
         row: &[Datum],
     ) -> SqlResult<()> {
-        let row = Row { table: self.table.oid.0, value: row::encode_row(&self.table, row, 0)?.into() };
+        let row = Row { table: self.table.oid.0, value: row::encode_stored_row(&self.table, row, 0)?.into() };
         journal_of(txn, self.database, eval).append(Some(key), Entry::stored(eval.writer()?, step(row)));
         Ok(())
     }

@@ -132,8 +132,7 @@ pub(super) fn replace_values(
     for pointer in pointers {
         match table.position(pointer.column) {
             Some(at) if *new_key == change.key && stays(&change.old[at], &change.new[at]) => {
-                // Only holds the place of the pointer.
-                new.to_mut()[at] = Datum::text("");
+                new.to_mut()[at] = row::pointer_placeholder();
                 kept.push(*pointer);
             }
             _ => replaced.push(*pointer),

@@ -8,7 +8,7 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, ordered};
 
 use super::own_part;
-use crate::{IndexColumn, IndexDescriptor, TableDescriptor, row::encode_row};
+use crate::{IndexColumn, IndexDescriptor, TableDescriptor, row::encode_stored_row};
 
 /// How the entries of an index stand in for rows.
 #[derive(Clone, Debug)]
@@ -50,7 +50,7 @@ impl Covering {
         self.read(&self.of_entry, entry_key, &mut row)
             .and_then(|()| self.read(&self.of_row, row_key, &mut row))
             .ok_or_else(|| SqlError::new(SqlState::DataCorrupted, "an index entry has no valid key"))?;
-        encode_row(&self.table, &row, 0)
+        encode_stored_row(&self.table, &row, 0)
     }
 
     fn read(&self, keys: &[Key], key: &[u8], row: &mut [Datum]) -> Option<()> {

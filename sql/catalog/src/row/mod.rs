@@ -13,18 +13,20 @@
 //!
 //! Example: (7::int4, NULL, 'ab') of transaction 9 is `02 0c 07000000 10 02 6162 09000000`.
 
+mod fit;
 mod missing;
 mod out_of_line;
 mod read;
 mod write;
 
+pub use fit::{Misfit, misfit};
 pub use missing::missing_text;
 pub use out_of_line::{
-    OUT_OF_LINE_MIN, Pointer, full_size, is_unexpanded, is_unread, large_fields, pointers, unexpanded, with_fields,
-    with_pointers, without_pointers,
+    OUT_OF_LINE_MIN, Pointer, full_size, is_unexpanded, is_unread, large_fields, pointer_placeholder, pointers,
+    unexpanded, with_fields, with_pointers, without_pointers,
 };
 pub use read::{RawField, RowDecoder, RowReader, decode_row, decode_value, missing_value, writer_of};
-pub use write::encode_row;
+pub use write::{encode_row, encode_stored_row};
 
 use crate::{ColumnId, SystemColumn};
 

@@ -144,6 +144,17 @@ pub(super) fn unread() -> Datum {
     Datum::Text(Arc::clone(&UNREAD))
 }
 
+static POINTED: LazyLock<Arc<str>> = LazyLock::new(|| Arc::from(" "));
+
+/// What a row of any type is encoded with in the place of a value whose pointer it keeps.
+pub fn pointer_placeholder() -> Datum {
+    Datum::Text(Arc::clone(&POINTED))
+}
+
+pub(super) fn is_pointer_placeholder(value: &Datum) -> bool {
+    matches!(value, Datum::Text(text) if Arc::ptr_eq(text, &POINTED))
+}
+
 /// Whether a datum is a placeholder of [`RowDecoder::decode_unread`](super::RowDecoder::decode_unread).
 pub fn is_unread(value: &Datum) -> bool {
     matches!(value, Datum::Text(text) if Arc::ptr_eq(text, &UNREAD))

@@ -285,6 +285,20 @@ impl RowDecoder {
         self.for_each(value, decode_value, |place, datum| row[positions[place]] = datum)
     }
 
+    /// The same with NULL for each field that is no value of its column's type. Answers those columns.
+    pub fn decode_readable(&self, value: &[u8], positions: &[usize], row: &mut [Datum]) -> SqlResult<Vec<ColumnId>> {
+        let unreadable = std::cell::RefCell::new(Vec::new());
+        let decode = |sql_type, field: &RawField<'_>| match decode_value(sql_type, field) {
+            Err(error) if error.state() == SqlState::DataCorrupted => {
+                unreadable.borrow_mut().push(field.column);
+                Ok(Datum::Null)
+            }
+            decoded => decoded,
+        };
+        self.for_each(value, decode, |place, datum| row[positions[place]] = datum)?;
+        Ok(unreadable.into_inner())
+    }
+
     fn decode_with(
         &self,
         value: &[u8],

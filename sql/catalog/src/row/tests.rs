@@ -148,3 +148,33 @@ fn widened_integers_read_old_rows() {
     table.columns[0].sql_type = SqlType::new(Oid::INT8);
     assert_eq!(shown(&decode_row(&table, &value).unwrap()), shown(&[Datum::Int8(-7)]));
 }
+
+#[test]
+fn a_value_that_its_column_cannot_hold_is_not_encoded() {
+    let number = |digits, scale| Datum::Numeric(types::Numeric::Small { digits, scale });
+    let list = |value| {
+        Datum::Array(types::ArrayValue { element: Oid::VARCHAR, dims: vec![(1, 1)], values: vec![value] }.into())
+    };
+    let (varchar_3, numeric_4_2) =
+        (SqlType::with_modifier(Oid::VARCHAR, 3 + 4), SqlType::with_modifier(Oid::NUMERIC, (4 << 16 | 2) + 4));
+    let cases = [
+        (SqlType::new(Oid::NUMERIC), number(5, 0), Datum::Int4(5)),
+        (SqlType::new(Oid::INT4), Datum::Int2(5), Datum::Int8(5)),
+        (SqlType::new(Oid::DATE), Datum::Date(5), Datum::Int4(5)),
+        (SqlType::new(Oid::JSONB), Datum::Jsonb("1".into()), Datum::text("1")),
+        (SqlType::new(Oid::BYTEA), super::pointer_placeholder(), Datum::text(" ")),
+        (varchar_3, Datum::text("äöü"), Datum::text("abcd")),
+        (varchar_3.array().unwrap(), list(Datum::text("abc")), list(Datum::text("abcd"))),
+        (numeric_4_2, number(-9999, 2), number(-10000, 2)),
+        (numeric_4_2, number(99, 0), number(1001, 3)),
+        (numeric_4_2, Datum::Numeric(types::Numeric::NaN), Datum::Numeric(types::Numeric::Infinity)),
+        (SqlType::with_modifier(Oid::TIMESTAMP, 3), Datum::Timestamp(i64::MAX), Datum::Timestamp(1_500)),
+    ];
+    for (sql_type, fitting, other) in cases {
+        let mut table = table(&[sql_type.oid]);
+        table.columns[0].sql_type = sql_type;
+        assert!(encode_row(&table, std::slice::from_ref(&fitting), 9).is_ok(), "{fitting:?}");
+        let refused = encode_row(&table, std::slice::from_ref(&other), 9).map_err(|error| error.state());
+        assert_eq!(refused, Err(sql_error::SqlState::InternalError), "{other:?}");
+    }
+}

@@ -3,12 +3,33 @@
 use sql_error::{SqlError, SqlResult};
 use types::{Datum, payload::encode_payload};
 
-use super::{FORMAT, Kind, LONG_DISTANCE, RawField};
+use super::{FORMAT, Kind, LONG_DISTANCE, Misfit, RawField, misfit, out_of_line::is_pointer_placeholder};
 use crate::{ColumnDescriptor, ColumnId, TableDescriptor};
 
 /// The value of a row: one datum for each live column of the table, in table order, and the number of the transaction that writes
 /// it.
+///
+/// # Errors
+/// XX000 for a value that its column [cannot hold](misfit).
 pub fn encode_row(table: &TableDescriptor, row: &[Datum], writer: u32) -> SqlResult<Vec<u8>> {
+    for (column, value) in table.columns.iter().zip(row) {
+        if let Some(misfit) = misfit(column.sql_type, value).filter(|_| !is_pointer_placeholder(value)) {
+            return Err(cannot_hold(table, column, misfit));
+        }
+    }
+    encode_stored_row(table, row, writer)
+}
+
+/// It shows no value: the writer may not be allowed to read the column.
+#[cold]
+fn cannot_hold(table: &TableDescriptor, column: &ColumnDescriptor, misfit: Misfit) -> SqlError {
+    let (column, table, why) = (&column.name, &table.name, misfit.words());
+    SqlError::internal(format!("column \"{column}\" of relation \"{table}\" cannot hold a value that {why}"))
+        .with_hint("If the value is stored already, sharddb check finds its row.")
+}
+
+/// The same without the check, for a copy of what is stored: a damaged row must stay readable, and its deletion publishable.
+pub fn encode_stored_row(table: &TableDescriptor, row: &[Datum], writer: u32) -> SqlResult<Vec<u8>> {
     if row.len() != table.columns.len() {
         return Err(SqlError::internal("row has another number of columns than its table"));
     }

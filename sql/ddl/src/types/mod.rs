@@ -7,7 +7,6 @@ mod attribute_users;
 mod composites;
 mod domains;
 mod enums;
-mod texts;
 pub(crate) mod values;
 
 use std::sync::Arc;

@@ -19,6 +19,7 @@ fn env() -> EvalContext {
     EvalContext {
         transaction_time: 1_700_000_000_000_000,
         statement_time: 1_700_000_000_000_000,
+        client_statement_time: 1_700_000_000_000_000,
         time_zone: format.time_zone.clone(),
         format,
         user: Arc::from("u"),

@@ -61,7 +61,7 @@ fn time_of_day(env: &EvalContext) -> Datum {
 pub(crate) static NOW: &[Function] = &[
     function("now", &[], TSTZ, current_timestamp).stable(),
     function("transaction_timestamp", &[], TSTZ, current_timestamp).stable(),
-    function("statement_timestamp", &[], TSTZ, |env, _| Ok(Datum::TimestampTz(env.statement_time))).stable(),
+    function("statement_timestamp", &[], TSTZ, |env, _| Ok(Datum::TimestampTz(env.client_statement_time))).stable(),
     function("clock_timestamp", &[], TSTZ, |env, _| Ok(Datum::TimestampTz(clock(env)))).volatile(),
     function("timeofday", &[], Oid::TEXT, |env, _| Ok(time_of_day(env))).volatile(),
     function("current_timestamp", &[], TSTZ, current_timestamp).stable(),

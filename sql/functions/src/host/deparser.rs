@@ -33,6 +33,21 @@ pub trait Deparser {
         let _ = (env, text, of);
         None
     }
+    /// The condition of a rule, if it has one, and its actions, with the present names of what they use.
+    fn rule_texts(
+        &self,
+        env: &EvalContext,
+        relation: &catalog::Descriptor,
+        rule: &catalog::RuleDescriptor,
+    ) -> Option<Vec<String>> {
+        let _ = (env, relation, rule);
+        None
+    }
+    /// The same for a body that is a part of its routine's definition.
+    fn standard_body(&self, env: &EvalContext, routine: &catalog::RoutineDescriptor) -> Option<String> {
+        let _ = (env, routine);
+        None
+    }
     /// The WHEN of a trigger as SQL shows it; `None` if it cannot be read.
     fn trigger_condition(
         &self,

@@ -65,6 +65,7 @@ pub(crate) use object_description::DESCRIPTIONS;
 pub use object_description::{default_oid, relations_of_derived};
 pub(crate) use option_rows::OPTION_ROWS;
 pub use own_routine::argument_default;
+pub use own_routine::own_body;
 pub(crate) use partition::{PARTITION, SATISFIES, ancestors, tree};
 pub use partition::{partition_keys, partition_operands};
 pub use privilege::large_object_privilege;

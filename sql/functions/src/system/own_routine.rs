@@ -84,8 +84,11 @@ pub(super) fn own_default(env: &EvalContext, routine: &RoutineDescriptor, number
 }
 
 /// A body that is a part of the definition.
-pub(super) fn own_body(routine: &RoutineDescriptor) -> Option<String> {
-    (routine.language == Language::StandardSql).then(|| routine.body.clone())
+pub fn own_body(env: &EvalContext, routine: &RoutineDescriptor) -> Option<String> {
+    (routine.language == Language::StandardSql).then(|| {
+        let present = env.host.as_deref().and_then(|host| host.standard_body(env, routine));
+        super::rule_definition::with_type_names(env, present.as_deref().unwrap_or(&routine.body))
+    })
 }
 
 /// COST and ROWS that go without saying.
@@ -157,7 +160,7 @@ pub(super) fn own_definition(env: &EvalContext, routine: &RoutineDescriptor) -> 
         add(&format!("{properties}\n"));
     }
     routine.settings.iter().for_each(|(name, value)| add(&setting(name, value)));
-    if let Some(body) = own_body(routine) {
+    if let Some(body) = own_body(env, routine) {
         add(&format!("{body}\n"));
         return out;
     }

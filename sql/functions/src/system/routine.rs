@@ -195,7 +195,7 @@ pub(crate) static ROUTINE: &[Function] = &[
     })
     .stable(),
     function("pg_get_function_sqlbody", O, T, |env, args| {
-        one(args, |oid: ObjectId| own_routine(env, oid).and_then(|routine| own_body(&routine)))
+        one(args, |oid: ObjectId| own_routine(env, oid).and_then(|routine| own_body(env, &routine)))
     })
     .stable(),
     function("pg_get_function_arg_default", &[Oid::OID, Oid::INT4], T, |env, args| {

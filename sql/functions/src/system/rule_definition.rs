@@ -15,7 +15,10 @@ pub fn rule_definition(env: &EvalContext, catalog: &Catalog, oid: Oid, pretty: b
             _ => return None,
         };
         let rule = rules.iter().find(|rule| rule.oid == oid)?;
-        Some(with_type_names(env, &own_rule(rule, &relation(env, catalog, (object.oid(), schema, name), pretty)?)))
+        let mut rule = rule.clone();
+        let present = env.host.as_deref().and_then(|host| host.rule_texts(env, object, &rule)).unwrap_or_default();
+        rule.condition.iter_mut().chain(&mut rule.actions).zip(present).for_each(|(text, present)| *text = present);
+        Some(with_type_names(env, &own_rule(&rule, &relation(env, catalog, (object.oid(), schema, name), pretty)?)))
     };
     catalog.objects().find_map(own).or_else(|| view_rule(env, catalog, oid, pretty))
 }
@@ -33,7 +36,7 @@ fn relation(
 }
 
 /// Stored text names user-defined types by their OIDs, so that they can be renamed.
-fn with_type_names(env: &EvalContext, text: &str) -> String {
+pub(super) fn with_type_names(env: &EvalContext, text: &str) -> String {
     const PINNED: &str = "pg_catalog.\"type ";
     let mut parts = text.split(PINNED);
     let mut out = parts.next().unwrap_or_default().to_owned();

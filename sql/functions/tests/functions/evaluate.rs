@@ -22,6 +22,7 @@ pub(crate) fn env() -> EvalContext {
     EvalContext {
         transaction_time: NOW,
         statement_time: NOW,
+        client_statement_time: NOW,
         time_zone: zone,
         format,
         user: Arc::from("postgres"),

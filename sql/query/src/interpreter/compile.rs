@@ -196,11 +196,16 @@ impl Compiler {
     }
 
     fn filter(&mut self, mut rel: Rel, params: usize, goal: &Goal) -> Option<Planned> {
-        // The innermost conditions are those of policies, and come first.
-        let mut conditions = Vec::new();
+        // The innermost conditions are those of policies, and come first. That suffices for a table, whose rows are tested one
+        // condition after the other. Other input may be hashed by any of them, so there a fence ends the filter.
+        let (mut conditions, of_table) = (Vec::new(), is_filtered_table(&rel));
         while let Node::Filter { input, conditions: own } = rel.node {
+            let is_last = !of_table && own.iter().any(is_fence);
             conditions.splice(..0, own.into_iter().filter(|condition| !is_fence(condition)));
             rel = *input;
+            if is_last {
+                break;
+            }
         }
         match rel.node {
             Node::Scan(scan) => TableRead::planned(*scan, rel.columns, conditions, goal).inspect(|planned| {
@@ -212,6 +217,7 @@ impl Compiler {
                 let rows = read.rows();
                 Planned::unordered(Operator::Catalog(Box::new(read)), rows)
             }),
+            node if conditions.is_empty() => self.rel(Rel::new(node, rel.columns), params, goal),
             node => {
                 let mut rel = Rel::new(node, rel.columns);
                 let (reads, filter) = (parameters_of(&mut rel), Filter::new(conditions));
@@ -269,6 +275,13 @@ impl Compiler {
         let rows = if keys.is_empty() { 1.0 } else { input.rows };
         let presorted = below.order[..input.sorted].to_vec();
         Some(Planned { rows, ..input.then(Step::Group { keys, calls, presorted }) })
+    }
+}
+
+fn is_filtered_table(rel: &Rel) -> bool {
+    match &rel.node {
+        Node::Filter { input, .. } => is_filtered_table(input),
+        node => matches!(node, Node::Scan(_)),
     }
 }
 

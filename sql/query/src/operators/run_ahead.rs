@@ -10,7 +10,7 @@ use datafusion::{execution::SendableRecordBatchStream, physical_plan::stream::Re
 use fragment::batch_bytes;
 use futures::{StreamExt, future::join_all, stream};
 use optimizer::{
-    expr::{calls_routine, is_volatile, rewrite_rel},
+    expr::{calls_routine, is_fence, is_volatile, rewrite_rel},
     ir::{Node, Rel},
 };
 use telemetry::round_trips;
@@ -32,7 +32,9 @@ impl RunAhead {
     /// One in a cluster does, if it has no effects, comes to an end, and runs no subquery of its own.
     pub(super) fn of(rel: &mut Rel, client: &kv::Client) -> Self {
         let mut has_effects = false;
-        rewrite_rel(rel, 0, &mut |expr, _| has_effects |= is_volatile(expr) || calls_routine(expr));
+        rewrite_rel(rel, 0, &mut |expr, _| {
+            has_effects |= (is_volatile(expr) && !is_fence(expr)) || calls_routine(expr)
+        });
         Self(AtomicBool::new(!has_effects && only_reads_tables(rel) && client.has_peers()))
     }
 

@@ -31,6 +31,7 @@ pub(super) struct Wanted {
 impl<'a> Logical<'a> {
     /// A relation of which only the first rows may be read.
     pub(super) fn first_rows(&mut self, rel: &'a Rel, wanted: Wanted) -> SqlResult<LogicalPlan> {
+        let rel = rel.fenced().unwrap_or(rel);
         match &rel.node {
             Node::Project { input, exprs } => {
                 let plan = self.first_rows(input, wanted)?;

@@ -148,9 +148,17 @@ impl<'a> Logical<'a> {
     /// The filter `rel` over the plan of its input.
     pub(super) fn filter(&mut self, plan: LogicalPlan, conditions: &[Expr], rel: &'a Rel) -> SqlResult<LogicalPlan> {
         let conditions = conditions.iter().filter(|condition| !is_fence(condition));
-        match wrapper(&plan, rel).conditions(conditions, Facts::of_rows(self.estimator.rows(rel))) {
+        let facts = Facts::of_rows(self.estimator.rows(rel));
+        // DataFusion moves only a filter past another, so a fence needs a node only below one.
+        let plan = match &rel.node {
+            Node::Filter { input, .. } if rel.fenced().is_none() && input.fenced().is_some() => {
+                self.extension(input, Kind::Barrier, vec![plan])?
+            }
+            _ => plan,
+        };
+        match wrapper(&plan, rel).conditions(conditions, facts) {
             Some(predicate) => Ok(LogicalPlan::Filter(Filter::try_new(predicate, Arc::new(plan)).map_err(failed)?)),
-            None => self.extension(rel, Kind::Barrier, vec![plan]),
+            None => Ok(plan),
         }
     }
 

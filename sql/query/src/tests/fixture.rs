@@ -71,6 +71,7 @@ impl Fixture {
         let eval = Arc::new(EvalContext {
             transaction_time: 1_700_000_000_000_000,
             statement_time: 1_700_000_000_000_000,
+            client_statement_time: 1_700_000_000_000_000,
             time_zone: format.time_zone.clone(),
             format,
             user: Arc::from("postgres"),

@@ -72,8 +72,18 @@ impl Run {
             Some(oid) => Kind::Row(SqlType::new(oid), Arc::clone(&relation.columns)),
             None => Kind::Record(Some(Arc::clone(&relation.columns))),
         };
-        self.frame.declare_plain("new", kind(), firing.new.clone());
-        self.frame.declare_plain("old", kind(), firing.old.clone());
+        // A view may have a column of its own with such a name.
+        let system = self.program.system_columns.iter();
+        let system: Vec<_> =
+            system.filter(|column| relation.columns.iter().all(|(own, _)| own != column.name())).collect();
+        for (name, row, version) in
+            [("new", &firing.new, &firing.new_version), ("old", &firing.old, &firing.old_version)]
+        {
+            let slot = self.frame.declare_plain(name, kind(), row.clone());
+            for column in &system {
+                self.frame.declare_system(slot, *column, version.value(*column, relation.oid, row));
+            }
+        }
         let timing = match trigger.timing {
             TriggerTiming::Before => "BEFORE",
             TriggerTiming::After => "AFTER",

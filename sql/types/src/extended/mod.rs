@@ -157,6 +157,11 @@ macro_rules! extended {
                 }
             }
 
+            /// Whether the values of a type are of these.
+            pub fn is_type(oid: Oid) -> bool {
+                $($value::is_type(oid))||*
+            }
+
             fn tag(&self) -> u8 {
                 match self { $(Self::$variant(_) => $tag,)* }
             }

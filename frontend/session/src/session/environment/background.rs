@@ -67,6 +67,7 @@ fn context_of(owner: &RoleDescriptor, host: &Arc<SessionHost>, snapshot: &Snapsh
     let mut eval = EvalContext {
         transaction_time: now,
         statement_time: now,
+        client_statement_time: now,
         user: Arc::from(owner.name.as_str()),
         session_user: Arc::from(owner.name.as_str()),
         database: Arc::from(snapshot.database.name.as_str()),

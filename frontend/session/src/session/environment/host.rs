@@ -494,6 +494,21 @@ impl Deparser for SessionHost {
         printer::show_default(text, of, &resolver::BindContext { catalog: &self.catalog(), eval: env }).ok()
     }
 
+    fn rule_texts(
+        &self,
+        env: &EvalContext,
+        relation: &catalog::Descriptor,
+        rule: &catalog::RuleDescriptor,
+    ) -> Option<Vec<String>> {
+        let context = resolver::BindContext { catalog: &self.catalog(), eval: env };
+        Some(binder::Definition::of_rule(relation, rule).map(|text| text.present_text(&context)).collect())
+    }
+
+    fn standard_body(&self, env: &EvalContext, routine: &catalog::RoutineDescriptor) -> Option<String> {
+        let context = resolver::BindContext { catalog: &self.catalog(), eval: env };
+        Some(binder::Definition::of_body(routine)?.present_text(&context))
+    }
+
     fn trigger_condition(
         &self,
         env: &EvalContext,

@@ -130,6 +130,19 @@ impl Deparser for WeakHost {
         self.0.upgrade()?.argument_default(env, text, of)
     }
 
+    fn rule_texts(
+        &self,
+        env: &EvalContext,
+        relation: &catalog::Descriptor,
+        rule: &catalog::RuleDescriptor,
+    ) -> Option<Vec<String>> {
+        self.0.upgrade()?.rule_texts(env, relation, rule)
+    }
+
+    fn standard_body(&self, env: &EvalContext, routine: &catalog::RoutineDescriptor) -> Option<String> {
+        self.0.upgrade()?.standard_body(env, routine)
+    }
+
     fn trigger_condition(
         &self,
         env: &EvalContext,

@@ -66,7 +66,9 @@ impl Session {
         cancel.begin();
         cancel.note_text(&prepared.text);
         self.publish_notices();
-        self.activity.begin(&prepared.text, micros_now(), self.state.transaction_began());
+        let now = micros_now();
+        self.state.clock = crate::session::statement_clock::StatementClock::at(now);
+        self.activity.begin(&prepared.text, now, self.state.transaction_began());
         let (began, deadline) = (Start::now(), self.statement_deadline().into_iter().chain(of_transaction).min());
         let audited = AuditedStatement::begin(&self.state, &prepared.shared.plan.load(), false);
         let result = cancel.guard(deadline, pin!(self.run_prepared(prepared, params, columns))).await;

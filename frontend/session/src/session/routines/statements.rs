@@ -122,6 +122,9 @@ impl Session {
         let mode = self.state.txn.as_ref().map(|txn| txn.mode);
         self.hold_pinned_cursors().await?;
         self.routines.ended += 1;
+        if let Some(began) = self.state.txn.as_ref().map(|txn| txn.started) {
+            self.state.clock.end_transaction(began);
+        }
         if commit {
             self.commit_transaction().await?;
         } else {

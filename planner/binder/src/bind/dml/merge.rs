@@ -114,7 +114,12 @@ impl Binder<'_> {
     /// What is written to, its scan, and the names of its columns.
     fn merge_target(&mut self, merge: &ast::Merge) -> SqlResult<(Target, TableScan, Scope<'static>)> {
         let (found, alias) = named_relation(&self.resolver, &merge.table)?;
-        if let Descriptor::Table(table) = found {
+        refuse_rules(&found, self.resolver.eval_context().is_replica())?;
+        // A stored text has names of its own for the target, as it has for a view.
+        if let Descriptor::Table(table) = &found
+            && !self.is_kept()
+        {
+            let table = Arc::clone(table);
             let (scan, named) = self.scan(Arc::clone(&table), alias, merge.table.is_only(), Privileges::NONE)?;
             let shown = named.uses.clone().into_iter().fold(Shown::table(&table), Shown::used);
             let mut scope = Scope::new(Vec::new(), Vec::new(), 0, None, Clause::From);
@@ -127,13 +132,17 @@ impl Binder<'_> {
             self.target(&merge.table, merge.clauses.iter().find_map(event_of).unwrap_or(Event::Update))?;
         let mut level = Some(found);
         while let Some(Descriptor::View(view)) = level {
-            if view.check_option.is_some() || !view.triggers.is_empty() || !view.rules.is_empty() {
-                return Err(SqlError::unsupported("MERGE into a view with CHECK OPTION, triggers or rules"));
+            if view.check_option.is_some() || !view.triggers.is_empty() {
+                return Err(SqlError::unsupported("MERGE into a view with CHECK OPTION or triggers"));
             }
             level = self.relation_shown(&view);
+            level.iter().try_for_each(|below| refuse_rules(below, self.resolver.eval_context().is_replica()))?;
         }
         let (scan, _) = self.scan_written(&written.shown, alias)?;
-        let scope = written.shown.scope(self, None, alias.map(|alias| parser::fold(&alias.name)).as_deref(), &[]);
+        let mut scope = written.shown.scope(self, None, alias.map(|alias| parser::fold(&alias.name)).as_deref(), &[]);
+        if written.shown.is_table() {
+            scope.add_system(scan.system);
+        }
         Ok((written, scan, scope))
     }
 
@@ -334,6 +343,21 @@ fn named_relation<'t>(
     let message = format!("cannot execute MERGE on relation \"{}\"", name.name);
     let detail = format!("This operation is not supported for {kind}.");
     Err(SqlError::new(SqlState::FeatureNotSupported, message).with_detail(detail))
+}
+
+/// 0A000 for a relation with an active rule, whatever its event: MERGE would pass it by.
+fn refuse_rules(relation: &Descriptor, is_replica: bool) -> SqlResult<()> {
+    let rules = match relation {
+        Descriptor::Table(table) => &table.rules,
+        Descriptor::View(view) => &view.rules,
+        _ => return Ok(()),
+    };
+    if !rules.iter().any(|rule| rule.enabled.fires(is_replica)) {
+        return Ok(());
+    }
+    let message = format!("cannot execute MERGE on relation \"{}\"", relation.name());
+    Err(SqlError::new(SqlState::FeatureNotSupported, message)
+        .with_detail("MERGE is not supported for relations with rules."))
 }
 
 fn truth() -> Expr {

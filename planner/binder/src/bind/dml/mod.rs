@@ -29,6 +29,7 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, TableFactor};
 pub(super) use through_view::{Event, Shown, cannot as not_updatable};
 use types::SqlType;
+pub(super) use update::assigned_columns;
 
 use crate::bind::{Binder, bind_constant_expression, bind_default, bind_row_expression, scope::Scope};
 
@@ -63,7 +64,7 @@ impl Binder<'_> {
             self.relations.push(view.oid);
             let columns = (1..).zip(&view.columns).map(|(id, (name, _))| (ColumnId(id), name.clone()));
             self.note_target(name, view.oid, view.schema, columns.collect());
-            let shown = self.through_view(&view, event, false)?;
+            let shown = self.through_view(&view, event, false)?.known_as(self.resolver.known_as(name));
             return Ok(Target { names: Arc::new(shown.renamed_table()), shown });
         }
         let is_itself = self.view_itself.is_some() && self.view_itself == self.resolver.relation_oid(name);
@@ -71,7 +72,9 @@ impl Binder<'_> {
         let columns = table.columns.iter().map(|column| (column.id, column.name.clone()));
         self.note_target(name, table.oid, table.schema, columns.collect());
         let uses = self.using(table.oid, event.privilege());
-        Ok(Target { shown: Shown::table(&table).of_only(name.only).used(uses), names: table })
+        let shown = Shown::table(&table).of_only(name.only).used(uses).known_as(self.resolver.known_as(name));
+        let names = if shown.known.is_some() { Arc::new(shown.renamed_table()) } else { table };
+        Ok(Target { shown, names })
     }
 
     /// The value of a column: converted, or DEFAULT.

@@ -23,6 +23,7 @@ use crate::bind::{
         writer::Level,
     },
     scope::{Clause, Scope, ScopeColumn, ScopeTable},
+    stored::name_then,
 };
 
 /// What a statement does to a view.
@@ -66,6 +67,8 @@ pub(in crate::bind) struct Shown {
     pub(super) system: SystemColumns,
     /// The table and the views above it, for privileges.
     pub(super) levels: Vec<Level>,
+    /// What the stored text that names it knows of it.
+    pub(super) known: Option<NamedRelation>,
 }
 
 /// A column of a table or view.
@@ -106,12 +109,20 @@ impl Shown {
             checks: Vec::new(),
             system: SystemColumns::default(),
             levels: Vec::new(),
+            known: None,
         }
     }
 
     /// The same; with `only`, without the table's children.
     pub(in crate::bind) fn of_only(self, only: bool) -> Self {
         Self { only, ..self }
+    }
+
+    /// The same under the names that a stored text has for it and its columns.
+    pub(super) fn known_as(mut self, known: Option<&NamedRelation>) -> Self {
+        let Some(known) = known else { return self };
+        self.columns.iter_mut().for_each(|column| column.name = name_then(known, ColumnId(column.number)));
+        Self { name: known.name.clone(), known: Some(known.clone()), ..self }
     }
 
     /// Whether no view is in between.
@@ -149,6 +160,10 @@ impl Shown {
             table.alias.clone_from(&known.name);
             table.schema = Some(known.home.clone());
         }
+        if let Some(known) = &self.known {
+            table.schema = Some(known.home.clone());
+            table.row = self.columns.iter().map(|column| column.value.clone()).collect();
+        }
         if let Some(alias) = alias {
             alias.clone_into(&mut table.alias);
             table.schema = None;
@@ -172,6 +187,9 @@ impl Shown {
                 read: self.read(column.number),
                 shown: None,
             });
+        }
+        if let Some(known) = &self.known {
+            binder.respell_rows(known, &mut scope);
         }
         match self.is_table() {
             true => scope.add_system(self.system),

@@ -149,7 +149,9 @@ impl Binder<'_> {
         let (alias, _) = parts(alias);
         let mut scope = written.shown.scope(self, None, alias.as_deref(), &[]);
         if let Some(named) = named.filter(|_| written.shown.is_table()) {
-            scope.tables = vec![named];
+            let ScopeTable { alias, schema, row, shown, .. } = scope.tables.swap_remove(0);
+            let schema = schema.filter(|_| written.shown.known.is_some()).or(named.schema);
+            scope.tables = vec![ScopeTable { alias, schema, row, shown, ..named }];
         }
         if written.shown.is_table() {
             scope.add_system(target.system);
@@ -372,7 +374,7 @@ struct Sources {
 }
 
 /// The columns that a SET clause names.
-pub(super) fn assigned_columns(assignments: &[ast::Assignment]) -> impl Iterator<Item = &ast::Ident> {
+pub(in crate::bind) fn assigned_columns(assignments: &[ast::Assignment]) -> impl Iterator<Item = &ast::Ident> {
     let names = assignments.iter().flat_map(|assignment| match &assignment.target {
         AssignmentTarget::ColumnName(name) => std::slice::from_ref(name),
         AssignmentTarget::Tuple(names) => names.as_slice(),

@@ -30,7 +30,7 @@ impl Binder<'_> {
         }
         let found = self.with_variable(std::slice::from_ref(ident), ident.span, |binder| {
             let found = find_column(&binder.resolver, None, &name, ident.span, scope)?;
-            Ok(found.map(|column| binder.read_column(column)))
+            Ok(found.map(|column| binder.read_column(column, std::slice::from_ref(ident), scope)))
         })?;
         match found {
             Some(column) => Ok(column),
@@ -53,7 +53,10 @@ impl Binder<'_> {
         }
     }
 
-    fn read_column(&mut self, column: ScopeColumn) -> Expr {
+    fn read_column(&mut self, column: ScopeColumn, parts: &[ast::Ident], scope: &Scope<'_>) -> Expr {
+        if let Some(respelling) = self.respelling() {
+            respelling.column(parts, scope);
+        }
         self.note_column(column.origin);
         column.expr
     }
@@ -76,7 +79,7 @@ impl Binder<'_> {
             }
         };
         match find_column(&self.resolver, Some((&schema, table)), name, span, scope)? {
-            Some(column) => Ok(self.read_column(column)),
+            Some(column) => Ok(self.read_column(column, parts, scope)),
             None if scope.find_table(&schema, table).is_some() => {
                 let row = self.whole_row(&schema, table, scope);
                 if let (Some(row), Some(name)) = (row, parts.last())

@@ -503,6 +503,7 @@ pub(super) fn plain(
         aggregate: None,
         event_triggers: Vec::new(),
         knows_refcursor: true,
+        names: None,
         acl: None,
     }
 }

@@ -1,11 +1,11 @@
 //! Bodies in SQL: their statements, the names of arguments in them, and what the last one answers.
 
-use catalog::{Language, RoutineArgument, RoutineDescriptor};
+use catalog::{Language, QueryNames, RoutineArgument, RoutineDescriptor};
 use collation_pass::ParameterCollations;
 use functions::polymorphic;
 use parser::{Command, Parsed, edits::Edits, parse};
 use plan::{Expr, Field, Returning, RoutineCall, Statement};
-use resolver::{BindContext, VariableType, data_types::type_name};
+use resolver::{BindContext, Syntax, VariableType, data_types::type_name, stored_statements};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{CastContext, Oid, SqlType, type_names::format_type};
 
@@ -16,7 +16,7 @@ use crate::bind::{
 };
 
 /// Names of a SQL routine's arguments; columns of the same names hide them.
-pub(super) struct ArgumentNames<'r> {
+pub(in crate::bind) struct ArgumentNames<'r> {
     function: &'r str,
     collation: Option<&'r str>,
     /// Name and type of each input.
@@ -24,6 +24,16 @@ pub(super) struct ArgumentNames<'r> {
 }
 
 impl<'r> ArgumentNames<'r> {
+    /// Those of a routine whose body has these names: it may know the routine by an earlier one.
+    pub(in crate::bind) fn of(
+        routine: &'r RoutineDescriptor,
+        names: Option<&'r QueryNames>,
+        types: Option<&[SqlType]>,
+    ) -> Self {
+        let name = names.and_then(QueryNames::holder).map_or(&routine.name, |known| &known.name);
+        Self::new(name, routine.inputs(), types)
+    }
+
     pub(super) fn new(
         function: &'r str,
         inputs: impl Iterator<Item = &'r RoutineArgument>,
@@ -73,18 +83,10 @@ impl ParameterCollations for ArgumentNames<'_> {
 
 /// The statements of a body in SQL.
 pub(super) fn statements(routine: &RoutineDescriptor) -> SqlResult<Vec<Parsed>> {
-    let body = routine.body.as_str();
     match routine.language {
-        Language::Sql => return parse(body),
-        Language::Internal => return parse(&crate::bind::routines::internal::call(routine)?),
-        Language::StandardSql | Language::PlPgSql => {}
-    }
-    match body.strip_prefix("RETURN ") {
-        Some(expression) => parse(&format!("SELECT {expression}")),
-        None => {
-            let inside = body.strip_prefix("BEGIN ATOMIC").and_then(|rest| rest.trim_end().strip_suffix("END"));
-            parse(inside.unwrap_or(body))
-        }
+        Language::Sql => parse(&routine.body),
+        Language::Internal => parse(&crate::bind::routines::internal::call(routine)?),
+        Language::StandardSql | Language::PlPgSql => stored_statements(&routine.body),
     }
 }
 
@@ -121,7 +123,7 @@ fn bind_body(
 ) -> SqlResult<Vec<(Parsed, Bound)>> {
     let statements = statements(routine)?;
     let mut bound = Vec::with_capacity(statements.len());
-    let mut names = ArgumentNames::new(&routine.name, routine.inputs(), call.map(|call| &call.types[..]));
+    let mut names = ArgumentNames::of(routine, routine.names.as_ref(), call.map(|call| &call.types[..]));
     names.collation = call.and_then(|call| call.collation.as_deref());
     let last = statements.len().saturating_sub(1);
     let returns = routine.result.oid != Oid::VOID;
@@ -129,6 +131,7 @@ fn bind_body(
         let one = parsed.with_stack(|| {
             let mut binder = Binder::new(context, parsed.source());
             binder.variables = Some(&names);
+            binder.know(routine.names.as_ref());
             binder.inlines = true;
             let mut statement = binder.command(parsed.command())?;
             refuse(&statement)?;
@@ -254,9 +257,11 @@ impl Binder<'_> {
         let Some(parsed) = parse(text)?.pop() else { return Ok(String::new()) };
         let inputs = arguments.iter().filter(|argument| argument.mode.is_input());
         let names = ArgumentNames::new(function, inputs, None);
+        let mut edits = Edits::new(text);
         let relations = {
             let mut inner = Binder::new(self.resolver.context, parsed.source());
             inner.variables = Some(&names);
+            inner.unruled = true;
             let statement = inner.command(parsed.command())?;
             refuse(&statement)?;
             if matches!(statement, Statement::Ddl(_)) {
@@ -264,13 +269,12 @@ impl Binder<'_> {
                 let message = format!("{words} is not yet supported in unquoted SQL function body");
                 return Err(SqlError::new(SqlState::FeatureNotSupported, message));
             }
+            inner.resolver.qualify_own_calls(&mut edits);
             std::mem::take(&mut inner.relations)
         };
         self.relations.extend(relations);
         let Command::Sql(statement) = parsed.command() else { return Ok(text.to_owned()) };
-        let mut edits = Edits::new(text);
         self.resolver.qualify_relations(statement, &mut edits)?;
-        self.resolver.qualify_calls(statement, &mut edits);
-        Ok(edits.finish())
+        self.resolver.pinned(&edits.finish(), Syntax::Statements)
     }
 }

@@ -74,6 +74,7 @@ impl Binder<'_> {
             aggregate: None,
             event_triggers: Vec::new(),
             knows_refcursor: true,
+            names: None,
         };
         let name = self.resolver.new_name(&name)?;
         Ok(Ddl::CreateRoutine(Box::new(plan::CreateRoutine { name, or_replace: create.or_replace, routine })))
@@ -128,7 +129,7 @@ impl Binder<'_> {
         if !is_polymorphic(of.oid) {
             self.coerce(value, of, CastContext::Assignment)?;
         }
-        Ok(text.to_owned())
+        self.resolver.pinned_expression(text)
     }
 
     /// The text of a body that is a part of the definition, with relations qualified.

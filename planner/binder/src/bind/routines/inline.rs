@@ -83,10 +83,11 @@ impl Binder<'_> {
         let routine = &call.routine;
         let statements = statements(routine).ok()?;
         let [parsed] = statements.as_slice() else { return None };
-        let names = ArgumentNames::new(&routine.name, routine.inputs(), Some(&call.types));
+        let names = ArgumentNames::of(routine, routine.names.as_ref(), Some(&call.types));
         let bound: SqlResult<Option<Body>> = parsed.with_stack(|| {
             let mut inner = Binder::new(self.resolver.context, parsed.source());
             inner.variables = Some(&names);
+            inner.know(routine.names.as_ref());
             inner.inlines = true;
             inner.budget = Rc::clone(&self.budget);
             inner.depth.set(self.depth.get());

@@ -72,11 +72,12 @@ impl Binder<'_> {
         let routine = &call.routine;
         let statements = statements(routine).ok()?;
         let [parsed] = statements.as_slice() else { return None };
-        let names = ArgumentNames::new(&routine.name, routine.inputs(), Some(&call.types));
+        let names = ArgumentNames::of(routine, routine.names.as_ref(), Some(&call.types));
         let columns: Vec<_> = call.columns.iter().map(|(_, sql_type)| *sql_type).collect();
         parsed.with_stack(|| {
             let mut inner = Binder::new(self.resolver.context, parsed.source());
             inner.variables = Some(&names);
+            inner.know(routine.names.as_ref());
             inner.inlines = true;
             inner.collate_with(self);
             inner.budget = Rc::clone(&self.budget);

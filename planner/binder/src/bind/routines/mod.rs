@@ -14,10 +14,11 @@ pub(super) mod triggers;
 mod value;
 mod variables;
 
+pub(in crate::bind) use body::ArgumentNames;
 pub use body::{bind_sql_body, check_sql_body};
 pub(in crate::bind) use call::RoutineSource;
 pub(in crate::bind) use inputs::Given;
-pub use triggers::bind_shown_condition;
-pub use triggers::bind_trigger_condition;
+pub use triggers::{bind_shown_condition, trigger_condition_param};
+pub use triggers::{bind_trigger_condition, trigger_condition_params};
 pub use value::{BoundValue, bind_value};
 pub use variables::{NameConflict, Variable, Variables};

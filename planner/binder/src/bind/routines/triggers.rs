@@ -1,6 +1,8 @@
 //! CREATE TRIGGER, and conditions over OLD and NEW.
 
-use catalog::{Descriptor, TriggerDescriptor, TriggerEnabled, TriggerEvent, TriggerTiming};
+use catalog::{
+    Descriptor, SystemColumn, TriggerDescriptor, TriggerEnabled, TriggerEvent, TriggerTiming, system_column::RowVersion,
+};
 use collation_pass::ParameterCollations;
 use parser::CreateTrigger;
 use plan::{AlterTrigger, Ddl, EnableTriggers, Expr, RoutineName, RoutineWord, TriggerChange, WhichTriggers, visit};
@@ -10,7 +12,7 @@ use resolver::{
 };
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Span;
-use types::{CastContext, Oid, SqlType};
+use types::{CastContext, Datum, Oid, SqlType};
 
 use crate::bind::{
     Binder,
@@ -20,7 +22,25 @@ use crate::bind::{
     scope::{Clause, Scope},
 };
 
-/// The rows that a trigger's condition looks at: OLD is the first parameter, NEW the second.
+/// The parameters of a trigger's condition are OLD and NEW, and then the system columns of each.
+const ROWS: usize = 2;
+
+/// Values of those parameters for the rows of a table.
+pub fn trigger_condition_params(table: Oid, rows: [(&Datum, &RowVersion); ROWS]) -> Vec<Datum> {
+    let system =
+        rows.iter().flat_map(|(row, version)| SystemColumn::ALL.map(|column| version.value(column, table, row)));
+    rows.iter().map(|(row, _)| (*row).clone()).chain(system).collect()
+}
+
+/// What a parameter stands for: OLD (0) or NEW (1), or one of its system columns.
+pub fn trigger_condition_param(parameter: usize) -> (usize, Option<SystemColumn>) {
+    match parameter.checked_sub(ROWS) {
+        None => (parameter, None),
+        Some(at) => (at / SystemColumn::ALL.len(), Some(SystemColumn::ALL[at % SystemColumn::ALL.len()])),
+    }
+}
+
+/// The rows that a trigger's condition looks at.
 struct Rows {
     /// Of the table, where the condition is to run.
     row_type: Option<Oid>,
@@ -47,6 +67,12 @@ impl Variables for Rows {
             "new" => 1,
             _ => return None,
         };
+        let own = |field: &String| self.columns.iter().any(|(own, _)| own == field);
+        let system = name.get(1).filter(|field| !own(field)).and_then(|field| SystemColumn::named(field));
+        if let Some(column) = system {
+            let parameter = ROWS + parameter * SystemColumn::ALL.len() + column as usize;
+            return Some(Variable { parameter, of: VariableType::Value(column.sql_type()), parts: 2 });
+        }
         Some(Variable { parameter, of: VariableType::Row(self.columns.clone()), parts: 1 })
     }
 
@@ -56,12 +82,12 @@ impl Variables for Rows {
 }
 
 impl ParameterCollations for Rows {
-    fn row_type(&self, _: usize) -> Option<Oid> {
-        self.row_type
+    fn row_type(&self, parameter: usize) -> Option<Oid> {
+        self.row_type.filter(|_| parameter < ROWS)
     }
 }
 
-/// Binds the WHEN of a trigger over a relation with these columns. OLD is the first parameter, NEW the second.
+/// Binds the WHEN of a trigger over a relation with these columns. Its parameters are the [`trigger_condition_params`].
 ///
 /// # Errors
 /// What binding answers; 42P17 for what the trigger's event or level does not have.
@@ -73,8 +99,13 @@ pub fn bind_trigger_condition(
 ) -> SqlResult<Expr> {
     let condition = bind_condition(text, &Rows { row_type, columns }, false, context)?;
 
-    let reads =
-        |row: usize| visit::any(&condition, &|node, _| matches!(node, Expr::Parameter { index, .. } if *index == row));
+    let has = |test: &dyn Fn((usize, Option<SystemColumn>)) -> bool| {
+        visit::any(
+            &condition,
+            &|node, _| matches!(node, Expr::Parameter { index, .. } if test(trigger_condition_param(*index))),
+        )
+    };
+    let reads = |row: usize| has(&|(of, _)| of == row);
     let refuse = |message: &str| Err(SqlError::new(SqlState::InvalidObjectDefinition, message));
     if !trigger.for_each_row && (reads(0) || reads(1)) {
         return refuse("statement trigger's WHEN condition cannot reference column values");
@@ -84,6 +115,10 @@ pub fn bind_trigger_condition(
     }
     if reads(1) && trigger.events.contains(&TriggerEvent::Delete) {
         return refuse("DELETE trigger's WHEN condition cannot reference NEW values");
+    }
+    if trigger.timing == TriggerTiming::Before && has(&|(row, system)| row == 1 && system.is_some()) {
+        let message = "BEFORE trigger's WHEN condition cannot reference NEW system columns";
+        return Err(SqlError::new(SqlState::FeatureNotSupported, message));
     }
     Ok(condition)
 }
@@ -133,7 +168,7 @@ pub(in crate::bind) fn create_trigger(resolver: &Resolver<'_>, create: &CreateTr
         events: create.events.clone(),
         columns: Vec::new(),
         for_each_row: create.for_each_row,
-        condition: create.condition.clone(),
+        condition: create.condition.as_deref().map(|text| resolver.pinned_expression(text)).transpose()?,
         arguments: create.arguments.clone(),
         old_table: create.old_table.clone(),
         new_table: create.new_table.clone(),

@@ -77,7 +77,12 @@ impl Binder<'_> {
                 Err(self.resolver.at(span, error))
             }
             Err(error) if error.state() == SqlState::AmbiguousColumn => Err(error),
-            Ok(None) | Err(_) => self.variable(&names, variable).map(Some),
+            Ok(None) | Err(_) => {
+                if let Some(respelling) = self.respelling() {
+                    respelling.argument(&parts[..variable.parts]);
+                }
+                self.variable(&names, variable).map(Some)
+            }
         }
     }
 

@@ -1,6 +1,6 @@
 //! Conditions and statements of rules, bound over the rows that a change is about.
 
-use catalog::{RuleDescriptor, TriggerEvent};
+use catalog::{ColumnId, QueryNames, RuleDescriptor, TriggerEvent};
 use parser::{Command, parse};
 use plan::{Cte, Expr, Query, Relation, Statement};
 use resolver::Resolver;
@@ -13,20 +13,26 @@ use crate::bind::{
     changes::Inherited,
     dml::is_default,
     rules::{
-        Ruled, as_stored, names_then,
+        Ruled, as_stored,
         rows::{ROWS, RuleRows, rule_scope},
     },
+    stored::name_then,
     with::VisibleCte,
 };
 
 impl Ruled {
-    /// How a rule knows the rows, by these names of their columns.
-    pub(super) fn rows(&self, columns: Vec<String>) -> RuleRows {
+    /// How a rule with these names knows the rows; a new one knows them as they are.
+    pub(super) fn rows(&self, names: Option<&QueryNames>) -> RuleRows {
+        let known = names.and_then(|names| names.relation(None, ROWS));
+        let column = |(id, name, _): &(ColumnId, String, _)| {
+            (*id, known.map_or_else(|| name.clone(), |known| name_then(known, *id)))
+        };
         RuleRows {
-            columns,
+            relation: self.oid,
+            columns: self.columns.iter().map(column).collect(),
+            known: known.cloned(),
             old: self.event != TriggerEvent::Insert,
             new: self.event != TriggerEvent::Delete,
-            row_type: self.oid.row_type().unwrap_or_default(),
         }
     }
 }
@@ -40,13 +46,14 @@ impl Binder<'_> {
         text: &str,
         rows: &Query,
     ) -> SqlResult<Expr> {
-        let known = ruled.rows(names_then(ruled, rule));
+        let known = ruled.rows(Some(&rule.names));
         self.inside_view(&as_stored(ruled, rule, text), |binder| binder.condition_over(text, &known, rows))
     }
 
     pub(super) fn condition_over(&mut self, text: &str, known: &RuleRows, rows: &Query) -> SqlResult<Expr> {
         let tree = parser::parse_expression(text)?;
-        let scope = rule_scope(known, &rows.fields);
+        let mut scope = rule_scope(known, &rows.fields);
+        known.known.iter().for_each(|known| self.respell_rows(known, &mut scope));
         let condition = self.boolean(&tree, "WHERE", &scope)?;
         self.coerce(condition, types::SqlType::new(types::Oid::BOOL), CastContext::Implicit)
     }
@@ -59,7 +66,7 @@ impl Binder<'_> {
         text: &str,
         (rows, returns): (&Query, bool),
     ) -> SqlResult<Statement> {
-        let known = ruled.rows(names_then(ruled, rule));
+        let known = ruled.rows(Some(&rule.names));
         self.inside_view(&as_stored(ruled, rule, text), |binder| binder.action_over(text, known, rows, returns))
     }
 
@@ -185,10 +192,13 @@ fn drop_defaults(
     if columns.is_empty()
         && let ast::TableObject::TableName(name) = table
     {
-        let table = resolver.table(&resolver.object_name(name)?, resolver::names::Wanted::Change)?;
-        let named = table.columns.iter().take(row.content.len());
-        let ident = |column: &catalog::ColumnDescriptor| ast::Ident::with_quote('"', &column.name);
-        columns.extend(named.map(|column| ast::ObjectName::from(vec![ident(column)])));
+        let name = resolver.object_name(name)?;
+        let names: Vec<String> = match resolver.known_as(&name) {
+            Some(known) => known.columns.iter().map(|(_, name)| name.clone()).collect(),
+            None => resolver.relation_columns(&name)?.into_iter().map(|(name, _)| name).collect(),
+        };
+        let named = names.into_iter().take(row.content.len());
+        columns.extend(named.map(|name| ast::ObjectName::from(vec![ast::Ident::with_quote('"', name)])));
     }
     let kept: Vec<bool> = row.content.iter().map(|tree| !is_default(tree)).collect();
     let mut flags = kept.iter();

@@ -1,16 +1,17 @@
 //! CREATE RULE.
 
-use catalog::{NamedRelation, RuleDescriptor, TriggerEnabled, TriggerEvent};
+use catalog::{Descriptor, NamedRelation, RuleDescriptor, StoredText, TriggerEnabled, TriggerEvent};
 use parser::{RawRule, RawView, RawViewKind};
 use plan::{CreateRule, Ddl, Field, Query, Relation};
+use resolver::Syntax;
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::tokenizer::Span;
 use types::Oid;
 
 use crate::bind::{
-    Binder,
+    Binder, Definition,
     causes::UnknownQualifier,
-    rules::{Ruled, relation_with_rules, returning_of, rows::ROWS},
+    rules::{Ruled, relation_with_rules, returning_of, rows::ROWS, with_rules},
     stored::Noted,
 };
 
@@ -18,7 +19,7 @@ impl Binder<'_> {
     pub(in crate::bind) fn create_rule(&mut self, raw: &RawRule) -> SqlResult<Ddl> {
         let name = self.resolver.name_of_parts(raw.relation.clone(), Span::empty())?;
         let event = raw.event.unwrap_or(TriggerEvent::Insert);
-        let Some(ruled) = relation_with_rules(&self.resolver, &name, event) else {
+        let Some((holder, ruled)) = relation_with_rules(&self.resolver, &name, event) else {
             self.resolver.table(&name, resolver::names::Wanted::Definition)?;
             return Err(SqlError::new(SqlState::FeatureNotSupported, "rules on materialized views are not supported"));
         };
@@ -47,32 +48,44 @@ impl Binder<'_> {
         let columns = ruled.columns.iter().map(|(id, name, _)| (*id, name.clone())).collect();
         let home = String::new();
         names.relations.push(NamedRelation { schema: None, name: ROWS.to_owned(), home, oid: ruled.oid, columns });
-        let rule = RuleDescriptor {
+        let mut rule = RuleDescriptor {
             oid: Oid::INVALID,
             name: raw.name.clone(),
             event,
             instead: raw.instead,
-            condition: raw.condition.as_deref().map(|text| self.resolver.pinned_expression(text)).transpose()?,
+            condition: raw.condition.clone(),
             actions: raw.actions.clone(),
             names,
             depends_on,
             enabled: TriggerEnabled::Origin,
             comment: None,
         };
+        let texts = Definition::of_rule(&holder, &rule).map(|text| text.pinned(self.resolver.context));
+        let pinned = texts.collect::<SqlResult<Vec<String>>>()?;
+        rule.condition.iter_mut().chain(&mut rule.actions).zip(pinned).for_each(|(text, pinned)| *text = pinned);
         let relation = self.resolver.existing_name(&name)?;
         Ok(Ddl::CreateRule(Box::new(CreateRule { relation, or_replace: raw.or_replace, rule })))
     }
 
-    /// Binds the texts of a rule over no rows.
+    /// Binds the condition or an action of a stored rule over no rows.
+    pub(in crate::bind) fn rule_text(
+        &mut self,
+        relation: &Descriptor,
+        event: TriggerEvent,
+        stored: StoredText<'_>,
+        syntax: Syntax,
+    ) -> SqlResult<()> {
+        let ruled = with_rules(relation, event).ok_or_else(|| SqlError::internal("a rule of no table or view"))?;
+        let (rows, none) = (ruled.rows(stored.names), ruled.no_rows());
+        match syntax {
+            Syntax::Expression => self.condition_over(stored.text, &rows, &none).map(drop),
+            Syntax::Query | Syntax::Statements => self.action_over(stored.text, rows, &none, true).map(drop),
+        }
+    }
+
+    /// Binds the texts of a new rule over no rows.
     fn check_rule(&mut self, raw: &RawRule, ruled: &Ruled) -> SqlResult<()> {
-        let field =
-            |(_, name, sql_type): &(_, String, _)| Field { name: name.clone(), sql_type: *sql_type, origin: (0, 0) };
-        let row: Vec<Field> = ruled.columns.iter().map(field).collect();
-        let rows = ruled.rows(row.iter().map(|field| field.name.clone()).collect());
-        let times = usize::from(rows.old) + usize::from(rows.new);
-        let fields: Vec<Field> = (0..times).flat_map(|_| row.clone()).collect();
-        let body = Relation::Values { rows: Vec::new(), fields: fields.clone() };
-        let none = Query { ctes: Vec::new(), body, fields, locks: Vec::new(), shown: None };
+        let (rows, none) = (ruled.rows(None), ruled.no_rows());
         if let Some(text) = &raw.condition {
             self.condition_over(text, &rows, &none)?;
         }
@@ -130,6 +143,18 @@ impl Binder<'_> {
             query: parser::parse_query(text)?,
             text: text.clone(),
         })
+    }
+}
+
+impl Ruled {
+    /// An empty query with the columns of OLD and NEW, as far as the event has these.
+    fn no_rows(&self) -> Query {
+        let field =
+            |(_, name, sql_type): &(_, String, _)| Field { name: name.clone(), sql_type: *sql_type, origin: (0, 0) };
+        let times = if self.event == TriggerEvent::Update { 2 } else { 1 };
+        let fields: Vec<Field> = (0..times).flat_map(|_| self.columns.iter().map(field)).collect();
+        let body = Relation::Values { rows: Vec::new(), fields: fields.clone() };
+        Query { ctes: Vec::new(), body, fields, locks: Vec::new(), shown: None }
     }
 }
 

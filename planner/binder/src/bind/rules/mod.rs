@@ -24,7 +24,7 @@ use resolver::{
     Resolver,
     names::{Name, Relation},
 };
-pub(super) use rows::RuleRows;
+pub(super) use rows::{ROWS, RuleRows};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, TableFactor};
 use types::{Oid, SqlType};
@@ -100,7 +100,10 @@ impl Binder<'_> {
             }
             None => None,
         };
-        let Some(ruled) = ruled.filter(|_| !self.unruled) else { return self.plain_change(change, with) };
+        let Some(ruled) = ruled else { return self.plain_change(change, with) };
+        if self.unruled {
+            return self.change_of_itself(&ruled, change, with);
+        }
         if self.rewriting.contains(&(ruled.oid, ruled.event)) {
             let message = format!("infinite recursion detected in rules for relation \"{}\"", ruled.name);
             return Err(SqlError::new(SqlState::InvalidObjectDefinition, message));
@@ -182,12 +185,22 @@ impl Binder<'_> {
         }
     }
 
-    fn rewritten(&mut self, ruled: &Ruled, change: &Change<'_>, with: Option<&ast::With>) -> SqlResult<Statement> {
-        let inherited = self.inherited.clone();
+    /// The change as it is written, although only its rules may make the relation writable.
+    fn change_of_itself(
+        &mut self,
+        ruled: &Ruled,
+        change: &Change<'_>,
+        with: Option<&ast::With>,
+    ) -> SqlResult<Statement> {
         self.view_itself = Some(ruled.oid);
         let bound = self.plain_change(change, with);
         self.view_itself = None;
-        let bound = bound?;
+        bound
+    }
+
+    fn rewritten(&mut self, ruled: &Ruled, change: &Change<'_>, with: Option<&ast::With>) -> SqlResult<Statement> {
+        let inherited = self.inherited.clone();
+        let bound = self.change_of_itself(ruled, change, with)?;
         let returning = returning_of(&bound).cloned();
         let found = rows::of(&bound)?;
         let replaced = ruled.rules.iter().any(RuleDescriptor::replaces);
@@ -226,9 +239,9 @@ impl Binder<'_> {
 }
 
 /// A table or view with all of its rules.
-fn relation_with_rules(resolver: &Resolver<'_>, name: &Name, event: TriggerEvent) -> Option<Ruled> {
+fn relation_with_rules(resolver: &Resolver<'_>, name: &Name, event: TriggerEvent) -> Option<(Descriptor, Ruled)> {
     match resolver.find_relation(name)? {
-        Relation::Object(object) => with_rules(object, event),
+        Relation::Object(object) => Some((object.clone(), with_rules(object, event)?)),
         Relation::Virtual(_) => None,
     }
 }
@@ -419,13 +432,6 @@ fn cannot_return(ruled: &Ruled) -> SqlError {
     let message = format!("cannot perform {word} RETURNING on relation \"{}\"", ruled.name);
     let hint = format!("You need an unconditional ON {word} DO INSTEAD rule with a RETURNING clause.");
     SqlError::new(SqlState::FeatureNotSupported, message).with_hint(hint)
-}
-
-/// The relation of a rule under the names that its columns had when the rule was made.
-fn names_then(ruled: &Ruled, rule: &RuleDescriptor) -> Vec<String> {
-    let known = rule.names.relation(None, rows::ROWS);
-    let then = |id: &ColumnId| known?.columns.iter().find(|(known, _)| known == id).map(|(_, name)| name.clone());
-    ruled.columns.iter().map(|(id, name, _)| then(id).unwrap_or_else(|| name.clone())).collect()
 }
 
 /// What binds the texts of a rule: a view that has its names and is its owner's.

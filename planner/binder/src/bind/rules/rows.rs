@@ -1,5 +1,6 @@
 //! The rows that a change is about: OLD and NEW of its rules.
 
+use catalog::{ColumnId, NamedRelation};
 use plan::{Expr, Field, Insert, InsertSource, JoinKind, Query, Relation, Statement, TableScan, visit::remap_columns};
 use resolver::names::table_fields;
 use sql_error::{SqlError, SqlResult};
@@ -12,17 +13,19 @@ use crate::bind::{
 };
 
 /// What the WITH query with the rows is called.
-pub(super) const ROWS: &str = "*rule";
+pub(in crate::bind) const ROWS: &str = "*rule";
 
 /// How the statements of a rule know the rows.
 #[derive(Clone, Debug)]
 pub(in crate::bind) struct RuleRows {
-    /// Names of the relation's columns.
-    pub(super) columns: Vec<String>,
+    pub(super) relation: Oid,
+    /// The relation's columns, under the names that the rule has for them.
+    pub(super) columns: Vec<(ColumnId, String)>,
+    /// What the relation was like when the rule was made.
+    pub(super) known: Option<NamedRelation>,
     /// Whether there are old and new rows. The old ones stand first.
     pub(super) old: bool,
     pub(super) new: bool,
-    pub(super) row_type: Oid,
 }
 
 /// The rows of a bound change: the old ones' columns, then the new ones'.
@@ -142,6 +145,7 @@ impl Binder<'_> {
         let Some((relation, fields)) = self.visible_cte(ROWS)? else { return Ok(None) };
         let mut scope = Scope::new(Vec::new(), Vec::new(), fields.len(), parent, Clause::From);
         add(&mut scope, &rows, &fields);
+        rows.known.iter().for_each(|known| self.respell_rows(known, &mut scope));
         Ok(Some(Source { relation, scope }))
     }
 }
@@ -162,10 +166,13 @@ fn add(scope: &mut Scope<'_>, rows: &RuleRows, fields: &[Field]) {
             continue;
         }
         let table = Some(scope.tables.len());
-        scope.tables.push(ScopeTable { row_type: rows.row_type, ..ScopeTable::plain(alias) });
-        for (at, name) in rows.columns.iter().enumerate() {
+        // As a whole it also has the columns that the rule does not know.
+        let row = (0..rows.columns.len()).map(|at| column_of(fields, first + at)).collect();
+        let row_type = rows.relation.row_type().unwrap_or_default();
+        scope.tables.push(ScopeTable { row_type, row, ..ScopeTable::plain(alias) });
+        for (at, (id, name)) in rows.columns.iter().enumerate() {
             let expr = column_of(fields, first + at);
-            let (name, origin) = (name.clone(), (0, 0));
+            let (name, origin) = (name.clone(), (rows.relation.0, id.0));
             scope.columns.push(ScopeColumn { table, name, expr, origin, bare: false, read: None, shown: None });
         }
         first += rows.columns.len();
