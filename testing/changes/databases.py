@@ -34,7 +34,8 @@ SHORTCUTS = [
 ]
 # For a mode, its setting and the values from which a seed chooses.
 SETTINGS = {"shortcuts": ("sharddb.disabled_shortcuts", [*SHORTCUTS, *["all"] * 4]), "thresholds": ("sharddb.small_thresholds", ["on"])}
-POSTGRESQL_SETTINGS = "-c fsync=off -c synchronous_commit=off -c full_page_writes=off -c jit=off -c log_min_messages=fatal"
+# With few buffers, dropping or truncating a table has few to search.
+POSTGRESQL_SETTINGS = "-c fsync=off -c synchronous_commit=off -c jit=off -c log_min_messages=fatal -c shared_buffers=32MB"
 # A foreign key's triggers fire in the order of their names, which end in an OID. From here on all OIDs have ten digits.
 FIRST_OID = 1_000_000_000
 

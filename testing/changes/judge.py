@@ -1,8 +1,8 @@
 """Decides whether a server's outcomes are ones that PostgreSQL could have had.
 
 Where a step differs, the script is played again on PostgreSQL with the rows in other physical orders and with other plans. The
-step is accepted if one replay has exactly the server's outcome. Some orders cannot be imposed: PostgreSQL moves a row that it
-updates, also within a statement. So a step is also accepted, and counted apart, if PostgreSQL's own outcome varies among the
+step is accepted if one replay has exactly the server's outcome. Some orders cannot be imposed, such as
+those of a join. So a step is also accepted, and counted apart, if PostgreSQL's own outcome varies among the
 replays and the server agrees with them in every fact in which they agree with each other.
 """
 
@@ -16,7 +16,7 @@ from random import Random
 
 from connection import SUCCESS
 from model import CAUGHT, Case
-from orders import JOINS, SCANS, Order, random_methods, random_order
+from orders import JOINS, SCANS, Order, random_order
 from player import Outcome, Player
 
 # Of four rows, the two whose order matters come in each order far more often than this needs.
@@ -126,12 +126,13 @@ def orders_for(before: Outcome, got: Outcome) -> Iterator[Order]:
     scanned = before.state.scanned + got.state.scanned
     logged = sorted((row for row in scanned if row[row.index("(") :] in log), key=lambda row: log.index(row[row.index("(") :]))
     guides = list(dict.fromkeys([scanned, (*logged, *scanned), got.state.scanned + before.state.scanned]))
+    yield Order(scanned, disabled=SCANS[1], has_generic_plans=True)
     yield from (Order(guide, disabled=scans) for guide in guides for scans in reversed(SCANS))
     yield from (Order(scanned, disabled=SCANS[0] + joins) for joins in JOINS[:3])
     yield Order(disabled=SCANS[1])
     yield Order(rest="reversed")
     for number in count(1):
-        yield random_order(random) if number % 3 else Order(random.choice(guides), "key", random_methods(random), number)
+        yield random_order(random) if number % 3 else replace(random_order(random), guide=random.choice(guides), rest="key")
 
 
 class Judge:

@@ -80,6 +80,8 @@ class Order:
     # Chooses the random order, that of VALUES lists in joins, and the spelling of variants. 0 leaves the text as it is.
     seed: int = 0
     insists: bool = False
+    # A custom plan casts its parameters while it is made, so a cascade fails on a key that does not fit even if no row has it.
+    has_generic_plans: bool = False
 
     def call(self) -> str:
         guide = ", ".join("'" + row.replace("'", "''") + "'" for row in self.guide)
@@ -87,6 +89,7 @@ class Order:
 
     def preparation(self) -> str:
         settings = "".join(f"SET enable_{method} = {method not in self.disabled}; " for method in METHODS)
+        settings += f"SET plan_cache_mode = {'force_generic_plan' if self.has_generic_plans else 'auto'};"
         guide, salt = " ".join(self.guide).replace("'", "''"), self.seed if self.rest == "random" else ""
         places = f"SET orders.guide = '{guide}'; SET orders.salt = '{salt}'; SELECT setseed({Random(self.seed).random()})"
         return f"{places}; SELECT {self.call()}; {settings} DISCARD PLANS"
@@ -97,4 +100,4 @@ def random_methods(random: Random) -> tuple[str, ...]:
 
 
 def random_order(random: Random) -> Order:
-    return Order((), "random", random_methods(random), random.randrange(1, 1 << 30))
+    return Order((), "random", random_methods(random), random.randrange(1, 1 << 30), has_generic_plans=random.random() < 0.3)

@@ -155,6 +155,16 @@ def described(server: str, outcome: Outcome, other: Outcome) -> list[str]:
     return lines + [f"  log: {entry}" for entry in outcome.log if outcome.log != other.log]
 
 
+def queries_that_differ(expected: Outcome, got: Outcome) -> list[str]:
+    if expected.sqlstate != got.sqlstate:
+        return []
+    tables = {row.partition("(")[0] for row in set(expected.state.rows) ^ set(got.state.rows)}
+    sequences = {sequence.split()[0] for sequence in set(expected.state.sequences) ^ set(got.state.sequences)}
+    queries = [f"SELECT x FROM ONLY {name} x ORDER BY 1;" for name in sorted(tables)]
+    queries += [f"SELECT last_value, is_called FROM {name};" for name in sorted(sequences)]
+    return queries + ["SELECT entry FROM log ORDER BY n;"] * (expected.log != got.log)
+
+
 def reproduction(case: Case, settings: list[str], outcomes: list[Outcome], difference: Difference) -> str:
     """For an empty database. `outcomes` are PostgreSQL's."""
     early = [render(definition.sql) for definition in case.definitions if not definition.after_rows]
@@ -164,6 +174,8 @@ def reproduction(case: Case, settings: list[str], outcomes: list[Outcome], diffe
         sent = for_psql(step)
         recovery = [f"{sql};" for sql in outcomes[number].recovery] if number < difference.step else []
         lines += [*sent[:-1], *recovery, sent[-1]] if step.role else [*sent, *recovery]
+    if difference.expected and difference.got:
+        lines += queries_that_differ(difference.expected, difference.got)
     text = "\n".join(lines)
     header = [f"CREATE EXTENSION {name};" for name in EXTENSIONS if name in text]
     header += [f"CREATE ROLE {name};" for name in ROLES if re.search(rf"(TO|ROLE|,) {name}\b", text)]
