@@ -121,10 +121,6 @@ class Connection:
     def must(self, sql: str) -> Rows:
         return self.checked(self.simple(sql))
 
-    def forget_prepared(self) -> None:
-        self.must("DEALLOCATE ALL")
-        self.prepared.clear()
-
     def must_prepared(self, sql: str) -> Rows:
         if sql not in self.prepared:
             name = f"query{len(self.prepared)}".encode()

@@ -98,14 +98,11 @@ class Player:
     def build(self, definitions: tuple[Definition, ...]) -> dict[Definition, Refused]:
         if self.built == definitions:
             return self.refused
-        # A new session keeps earlier schemas from affecting this one. PostgreSQL would take long to fill its caches again.
-        if not self.is_postgresql:
-            self.reconnect()
-        self.built = None
+        # PostgreSQL keeps the plans of dropped functions until the session ends, and searches them at every DDL statement.
+        self.reconnect()
         must = self.connection.must
         must("DROP SCHEMA IF EXISTS app CASCADE")
         must(f"CREATE SCHEMA app; GRANT USAGE ON SCHEMA app TO {', '.join(ROLES)}")
-        self.connection.forget_prepared()
         self.refused, self.loaded = {}, None
         if self.creation:
             must(self.creation)
