@@ -12,6 +12,7 @@ use std::{
 
 use proto::ClusterVersion;
 
+use super::slot;
 use crate::{
     cluster::{Cluster, eventually, metric},
     ports,
@@ -23,6 +24,8 @@ use crate::{
 
 /// Where the three nodes were, and look for each other.
 const RPC_ADDRESSES: [&str; 3] = ["127.0.0.1:27431", "127.0.0.1:27432", "127.0.0.1:27433"];
+
+const NEWEST_FORMAT: u32 = ClusterVersion::NEWEST.0 + 1;
 
 /// The bytes 0 to 31.
 const KEY: &str = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
@@ -100,8 +103,13 @@ fn check(folder: &Path, name: &str, node: &Process) {
     assert_eq!(printed, fs::read_to_string(folder.join(format!("{name}.out"))).expect("the expected output"));
 }
 
+/// The format of data directories at the cluster version that a node runs at.
+fn format_at(node: &Process) -> u64 {
+    metric(node, "sharddb_cluster_version") + 1
+}
+
 fn is_upgraded(node: &Process) -> bool {
-    metric(node, "sharddb_cluster_version") == u64::from(ClusterVersion::NEWEST.0)
+    format_at(node) == u64::from(NEWEST_FORMAT)
 }
 
 /// Whether DISABLE TRIGGER ALL switches off a foreign key, which format 2 cannot store.
@@ -123,13 +131,14 @@ fn upgrade_three_nodes(format: u32, while_mixed: impl FnOnce(&Process)) {
     let _addresses = claim_addresses();
     let mut nodes = start_together(&place, 2);
     check(&folder, "check", &nodes[1]);
-    assert!(!nodes.iter().any(is_upgraded), "node 3 may come back with the old binary");
+    assert!(nodes.iter().all(|node| format_at(node) == u64::from(format)), "node 3 may come back with the old binary");
     assert!(formats(&place).iter().all(|format| *format == released));
     while_mixed(&nodes[1]);
 
     nodes.push(start(&place, 3, RPC_ADDRESSES[2]));
     eventually("the version is raised", || nodes.iter().all(is_upgraded));
-    assert!(!formats(&place).contains(&released), "the old binary must refuse it");
+    let newest = format!("{NEWEST_FORMAT}\n");
+    assert!(formats(&place).iter().all(|format| *format == newest), "a binary of an older format must refuse it");
     assert!(disables_foreign_keys(&nodes[1]));
     let tokens = [1, 2, 3].map(|node| fs::read_to_string(place.path().join(format!("n{node}/JOIN_TOKEN"))).ok());
     assert!(tokens[0].is_some() && tokens.iter().all(|token| *token == tokens[0]));
@@ -143,7 +152,7 @@ fn upgrade_three_nodes(format: u32, while_mixed: impl FnOnce(&Process)) {
 
 #[test]
 fn the_data_of_one_node_opens_whole() {
-    for folder in [2, 3].into_iter().filter_map(fixtures) {
+    for folder in [2, 3, 4].into_iter().filter_map(fixtures) {
         let node = start(&unpack(&folder.join("one-node.tar.xz")), 1, &ports::reserve());
         check(&folder, "check", &node);
         eventually("the version is raised", || is_upgraded(&node));
@@ -183,11 +192,45 @@ fn three_nodes_of_format_3_open_whole_and_the_version_rises_with_the_last() {
     upgrade_three_nodes(3, |node| assert!(disables_foreign_keys(node)));
 }
 
+/// The same nodes as in format 3.
 #[test]
-fn a_backup_of_format_3_restores_whole() {
-    let Some(folder) = fixtures(3) else { return };
+fn three_nodes_of_format_4_open_whole_and_their_slot_can_be_read() {
+    upgrade_three_nodes(4, check_unread_slot);
+}
+
+#[test]
+fn a_slot_of_format_4_sends_what_it_has_not_sent_yet() {
+    let Some(folder) = fixtures(4) else { return };
+    check_unread_slot(&start(&unpack(&folder.join("one-node.tar.xz")), 1, &ports::reserve()));
+}
+
+/// The slot `waiting` must send the changes that the release made, and go on with those of this binary.
+///
+/// It is older than any `protected_history_max` allows, or will be. So it must be opened before the safe point is first raised,
+/// which is a minute after the start, or three minutes while a node is missing.
+fn check_unread_slot(node: &Process) {
+    let mut changes = slot::changes(node.sql, "fourth", "waiting", "large");
+    assert_eq!(changes.by_ref().take(3).collect::<Vec<_>>(), ["I 2|first", "U 2|second", "D 2|"]);
+    let url = format!("postgresql://postgres@{}/fourth", node.sql);
+    let output = psql().args(["-Xqc", "insert into outbox values (3, 'new')", &url]).output().expect("psql runs");
+    assert!(output.status.success(), "{output:?}");
+    assert_eq!(changes.next().as_deref(), Some("I 3|new"));
+}
+
+fn restore(format: u32, check_name: &str) {
+    let Some(folder) = fixtures(format) else { return };
     let (place, node) = (unpack(&folder.join("backup.tar.xz")), Process::start());
     let restore = format!("restore from '{}/backup' with (passphrase = 'fixture')", place.path().display());
     ask(&mut Raw::session(node.sql), &restore);
-    check(&folder, "check-third", &node);
+    check(&folder, check_name, &node);
+}
+
+#[test]
+fn a_backup_of_format_3_restores_whole() {
+    restore(3, "check-third");
+}
+
+#[test]
+fn a_backup_of_format_4_restores_whole() {
+    restore(4, "check-fourth");
 }

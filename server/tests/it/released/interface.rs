@@ -1,6 +1,9 @@
 //! Every line of a release's `interface.txt`, checked against the binary.
 
-use std::{collections::HashMap, fs};
+use std::{
+    collections::{BTreeSet, HashMap},
+    fs,
+};
 
 use tokio_postgres::{Client, types::Kind};
 
@@ -39,7 +42,7 @@ impl Subject {
             "flag" => self.help(front).lines().any(|line| declares(line, last)),
             "json" => {
                 let printed = self.cluster.json(&front.split(' ').collect::<Vec<_>>());
-                printed.get(0).unwrap_or(&printed).get(last.trim_start_matches('.')).is_some()
+                printed.get(0).unwrap_or(&printed).pointer(&last.replace('.', "/")).is_some()
             }
             "metric" => self.metrics.lines().any(|line| line.split([' ', '{']).next() == Some(rest)),
             "route" => get(self.cluster.nodes[0].http, rest).0 == 200,
@@ -79,10 +82,10 @@ async fn everything_that_the_release_offered_to_programs_is_there() {
     let cluster = Cluster::one();
     let (client, metrics) = (client(&cluster.nodes[0]).await, get(cluster.nodes[0].http, "/metrics").1);
     let mut subject = Subject { cluster, client, metrics, helps: HashMap::new() };
-    let lists =
-        ["interface.txt", "format-3/interface.txt"].map(|list| fs::read_to_string(folder.join(list)).expect("a list"));
+    let lists = ["interface.txt", "format-3/interface.txt", "format-4/interface.txt"]
+        .map(|list| fs::read_to_string(folder.join(list)).expect("a list"));
     let mut missing = Vec::new();
-    for line in lists.iter().flat_map(|list| list.lines()) {
+    for line in lists.iter().flat_map(|list| list.lines()).collect::<BTreeSet<_>>() {
         if !subject.has(line).await {
             missing.push(line);
         }

@@ -5,6 +5,7 @@
 
 mod data;
 mod interface;
+mod slot;
 
 use std::path::{Path, PathBuf};
 
