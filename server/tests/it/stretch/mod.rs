@@ -4,7 +4,8 @@
 //! within its memory, and answer another connection meanwhile although it has a single worker thread.
 //!
 //! What need not work gets a `statement_timeout` of `SHARDDB_STRETCH_SECONDS`, which an unoptimized server often meets. With
-//! `--no-capture` each outcome is shown with its time.
+//! `--no-capture` each outcome is shown with its time. Those timeouts are most of this test's time, so with
+//! `SHARDDB_STRETCH_EVERY=4` only every fourth construct is stretched beyond the size that must work.
 
 use std::{collections::BTreeSet, pin::pin, time::Duration};
 
@@ -145,10 +146,12 @@ impl Server {
 async fn stretch(section: &str) {
     let (_, lines) = include_str!("constructs.txt").split_once(&format!("[{section}]\n")).expect("the section");
     let (mut server, mut failures) = (Server::start().await, Vec::new());
-    for line in lines.lines().take_while(|line| !line.is_empty()) {
+    let every = std::env::var("SHARDDB_STRETCH_EVERY").map_or(1, |every| every.parse().expect("a number"));
+    for (at, line) in lines.lines().take_while(|line| !line.is_empty()).enumerate() {
         let (works, template) = line.split_once(' ').expect("a size and a text");
         let works: usize = works.parse().expect("a size");
-        for size in SIZES.into_iter().chain([works]).collect::<BTreeSet<_>>() {
+        let sizes = SIZES.into_iter().filter(|size| *size <= works || at.is_multiple_of(every));
+        for size in sizes.chain([works]).collect::<BTreeSet<_>>() {
             let (began, mut seen) = (Instant::now(), Seen::default());
             let outcome = server.run(&stretched(template, size), size <= works, &mut seen).await;
             let (took, waited, megabytes) =
