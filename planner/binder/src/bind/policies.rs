@@ -195,14 +195,12 @@ impl Binder<'_> {
             let message = format!("infinite recursion detected in policy for relation \"{}\"", table.name);
             return Err(SqlError::new(SqlState::InvalidObjectDefinition, message));
         }
-        let variables = self.variables.take();
         self.policing.push(table.oid);
         let condition = self.inside_text(stored.text, |binder| {
             binder.know(stored.names);
             binder.policy_text(table, stored)
         });
         self.policing.pop();
-        self.variables = variables;
         condition.map(Some)
     }
 

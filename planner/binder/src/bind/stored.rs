@@ -113,14 +113,15 @@ impl Binder<'_> {
         self.resolver.stored = names.map(|names| Arc::new(as_view(names)));
     }
 
-    /// Binds another stored text than the statement's own: it sees no WITH query around it, and nothing is noted of it.
+    /// Binds another stored text than the statement's own: it sees no WITH query or variable around it, and nothing is noted of it.
     pub(super) fn inside_text<T>(&mut self, text: &str, bind: impl FnOnce(&mut Self) -> T) -> T {
         let (outside, around) = (std::mem::take(&mut self.ctes), self.resolver.stored.take());
-        let noted = self.noted.as_mut().map(std::mem::take);
+        let (noted, variables) = (self.noted.as_mut().map(std::mem::take), self.variables.take());
         let resolved = std::mem::replace(&mut self.resolver.resolved, true);
         let system = self.system_columns.replace(Some(SystemColumns::named_in(text)));
         let bound = bind(self);
         self.system_columns.set(system);
+        self.variables = variables;
         (self.ctes, self.resolver.stored, self.noted, self.resolver.resolved) = (outside, around, noted, resolved);
         bound
     }
@@ -133,11 +134,9 @@ impl Binder<'_> {
     /// Binds the query of a view, where only the catalog and the view's own names can be seen.
     pub(super) fn stored_query(&mut self, view: &Arc<ViewDescriptor>) -> SqlResult<plan::Query> {
         let tree = parser::parse_query(&view.query)?;
-        let variables = self.variables.take();
         let relations = self.relations.len();
         let query = self.inside_view(view, |binder| binder.query(&tree, None));
         self.relations.truncate(relations);
-        self.variables = variables;
         query
     }
 
