@@ -3,13 +3,13 @@
 use sql_error::SqlError;
 
 use crate::{
-    lexer::{Kind, tokens},
+    lexer::{Kind, Token, tokens},
     parser::parse,
     texts::each_text,
 };
 
 /// Words without which a text in a function cannot run a query.
-const QUERIES: [&str; 6] = ["call", "execute", "fetch", "open", "select", "table"];
+const QUERIES: [&str; 7] = ["call", "execute", "fetch", "move", "open", "select", "table"];
 
 /// Whether a function runs no query and calls nothing that `is_routine` knows, so that what others do meanwhile makes no
 /// difference to it. Says no where it cannot tell.
@@ -20,7 +20,7 @@ pub fn only_computes(body: &str, is_routine: &dyn Fn(&str) -> bool) -> bool {
         Kind::Quoted(name) => is_routine(name),
         _ => false,
     });
-    if suspicious {
+    if suspicious || has_from_clause(&tokens) {
         return false;
     }
     let Ok(function) = parse(body) else { return false };
@@ -29,6 +29,20 @@ pub fn only_computes(body: &str, is_routine: &dyn Fn(&str) -> bool) -> bool {
         false => Ok(()),
     };
     each_text(&function.block, &mut { no_statement }).is_ok()
+}
+
+/// An expression is a query without its SELECT, as in `RETURN max(a) FROM t`. In parentheses and after DISTINCT, FROM begins no clause.
+fn has_from_clause(tokens: &[Token]) -> bool {
+    let (mut depth, mut previous) = (0_usize, "");
+    tokens.iter().any(|token| {
+        let word = match &token.kind {
+            Kind::Word(word) => word.as_str(),
+            Kind::Symbol(symbol) => symbol,
+            _ => "",
+        };
+        depth = (depth + usize::from(word == "(")).saturating_sub(usize::from(word == ")"));
+        std::mem::replace(&mut previous, word) != "distinct" && word == "from" && depth == 0
+    })
 }
 
 #[cfg(test)]
@@ -44,6 +58,8 @@ mod tests {
         assert!(!plain("begin insert into t values (1); return new; end"));
         assert!(!plain("begin execute 'truncate t'; return new; end"));
         assert!(!plain("begin perform now(); return new; end"));
+        assert!(!plain("begin return max(a) from t; end"));
+        assert!(plain("begin return extract(day from now()) is distinct from 1; end"));
         assert!(!plain("not a function"));
     }
 }
