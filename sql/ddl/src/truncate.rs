@@ -59,7 +59,8 @@ impl Changes<'_> {
                     return Err(still_referenced(&table, &child));
                 }
                 self.notice(format!("truncate cascades to table \"{}\"", child.name));
-                self.draft.add_with_children(child.oid, false, &mut all)?;
+                // Children by inheritance do not inherit the foreign key, so their rows stay.
+                self.draft.add_with_children(child.oid, !child.family.is_partitioned(), &mut all)?;
             }
         }
         Ok(all)
