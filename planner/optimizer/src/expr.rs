@@ -25,9 +25,10 @@ pub(crate) fn fence() -> Expr {
     Expr::Call { function: functions::row_barrier(), args, sql_type }
 }
 
-/// Whether a condition is a fence.
+/// Whether a condition is a fence. A barrier around anything but TRUE is none: it must be computed, wherever it stands.
 pub fn is_fence(expr: &Expr) -> bool {
-    matches!(expr, Expr::Call { function, .. } if std::ptr::eq(*function, functions::row_barrier()))
+    matches!(expr, Expr::Call { function, args, .. } if std::ptr::eq(*function, functions::row_barrier())
+        && matches!(args[..], [Expr::Constant { value: Datum::Bool(true), .. }]))
 }
 
 /// Whether a computation could tell of the values it gets other than by its result: by an error, or in any way of its own.

@@ -94,6 +94,7 @@ impl Binder<'_> {
         with: Option<&ast::With>,
         above: Option<Oid>,
     ) -> SqlResult<Statement> {
+        self.check_upsert(change, above)?;
         let ruled = match change.target() {
             Some(name) => {
                 self.resolver.object_name(name).ok().and_then(|name| self.ruled(&name, change.event(), above))
@@ -119,6 +120,25 @@ impl Binder<'_> {
             self.changes.clear();
         }
         rewritten
+    }
+
+    /// 0A000 for ON CONFLICT where a rule would have to take a part of the statement.
+    fn check_upsert(&mut self, change: &Change<'_>, above: Option<Oid>) -> SqlResult<()> {
+        let (Change::Insert(ast::Insert { on: Some(_), .. }), Some(name), false) =
+            (change, change.target(), self.unruled)
+        else {
+            return Ok(());
+        };
+        let Ok(name) = self.resolver.object_name(name) else { return Ok(()) };
+        let is_rewritten = |rule: &RuleDescriptor| rule.event == TriggerEvent::Update || !rule.actions.is_empty();
+        for event in [TriggerEvent::Insert, TriggerEvent::Update] {
+            if self.ruled(&name, event, above).is_some_and(|ruled| ruled.rules.iter().any(is_rewritten)) {
+                let message =
+                    "INSERT with ON CONFLICT clause cannot be used with table that has INSERT or UPDATE rules";
+                return Err(SqlError::new(SqlState::FeatureNotSupported, message));
+            }
+        }
+        Ok(())
     }
 
     /// The same inside of WITH, where no statement can become several.
@@ -232,7 +252,7 @@ impl Binder<'_> {
             }
             false if returning.is_some() && !conditions.is_empty() => return Err(cannot_return(ruled)),
             false if ruled.is_view => Some(self.change_below(change, with, Some(ruled.oid))?),
-            false => Some(unless(self.plain_change(change, with)?, &found, conditions)),
+            false => Some(unless(self.plain_change(change, with)?, conditions)),
         };
         combined(ruled, own, parts, returning)
     }
@@ -278,7 +298,7 @@ fn narrowed(rows: &Query, condition: Expr) -> Query {
 }
 
 /// The change itself, for rows that no conditional rule has taken over.
-fn unless(mut change: Statement, rows: &Query, conditions: Vec<Expr>) -> Statement {
+fn unless(mut change: Statement, conditions: Vec<Expr>) -> Statement {
     if conditions.is_empty() {
         return change;
     }
@@ -286,7 +306,8 @@ fn unless(mut change: Statement, rows: &Query, conditions: Vec<Expr>) -> Stateme
     let conditions: Vec<Expr> = conditions.into_iter().map(left).collect();
     match &mut change {
         Statement::Insert(insert) => {
-            let rest = conditions.into_iter().fold(rows.clone(), |rows, condition| narrowed(&rows, condition));
+            let rows = rows::given(insert, &conditions);
+            let rest = conditions.into_iter().fold(rows, |rows, condition| narrowed(&rows, condition));
             insert.source = rows::source_of(rest, &insert.columns);
             insert.ctes.clear();
         }
@@ -329,7 +350,12 @@ fn over_target(mut condition: Expr, width: usize, new: &dyn Fn(usize) -> Option<
 }
 
 fn all(own: Option<Expr>, more: impl IntoIterator<Item = Expr>) -> Option<Expr> {
-    let mut conditions: Vec<Expr> = own.into_iter().chain(more).collect();
+    // The barrier of policies and views has to stay the first operand.
+    let mut conditions = match own {
+        Some(Expr::And(parts)) => parts,
+        other => Vec::from_iter(other),
+    };
+    conditions.extend(more);
     if conditions.len() > 1 { Some(Expr::And(conditions)) } else { conditions.pop() }
 }
 

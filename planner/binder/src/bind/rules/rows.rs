@@ -1,7 +1,10 @@
 //! The rows that a change is about: OLD and NEW of its rules.
 
 use catalog::{ColumnId, NamedRelation};
-use plan::{Expr, Field, Insert, InsertSource, JoinKind, Query, Relation, Statement, TableScan, visit::remap_columns};
+use plan::{
+    Expr, Field, Insert, InsertSource, JoinKind, Query, Relation, Statement, TableScan,
+    visit::{columns_of, remap_columns},
+};
 use resolver::names::table_fields;
 use sql_error::{SqlError, SqlResult};
 use types::Oid;
@@ -55,6 +58,21 @@ pub(super) fn of(change: &Statement) -> SqlResult<Query> {
 
 fn column_of(fields: &[Field], index: usize) -> Expr {
     Expr::Column { index, sql_type: fields[index].sql_type }
+}
+
+/// The new rows without the defaults that some conditions do not read. The INSERT computes these itself, and a volatile one only once.
+pub(super) fn given(insert: &Insert, conditions: &[Expr]) -> Query {
+    let mut read: Vec<usize> = conditions.iter().flat_map(columns_of).collect();
+    let generated = insert.generated.iter().filter(|(at, _)| read.contains(at));
+    let generated: Vec<(usize, Expr)> = generated.cloned().collect();
+    read.extend(generated.iter().flat_map(|(_, value)| columns_of(value)));
+    let mut insert = Insert { generated, ..insert.clone() };
+    for (at, default) in insert.defaults.iter_mut().enumerate() {
+        if !read.contains(&at) && !insert.columns.contains(&at) {
+            *default = Expr::null(default.sql_type());
+        }
+    }
+    inserted(&insert)
 }
 
 /// Complete new rows.
