@@ -204,7 +204,17 @@ impl Binder<'_> {
                 AssignmentTarget::Tuple(names) => written.shown.known_names(names),
             });
         }
-        self.assignments(&given, &written.names, scope)
+        let mut bound = self.assignments(&given, &written.names, scope)?;
+        // Unlike in an INSERT, the default of a view's column does not fall back on the table's.
+        let has_none =
+            |at: usize| written.shown.columns.iter().any(|shown| shown.position == Ok(at) && shown.default.is_none());
+        for (at, value) in bound.iter_mut().filter(|(at, value)| matches!(value, Expr::Default) && has_none(*at)) {
+            if !written.shown.is_table() {
+                let column = &written.names.columns[*at];
+                *value = self.assign(Expr::null(SqlType::new(column.sql_type.oid)), &column.name, column.sql_type)?;
+            }
+        }
+        check_defaults_only(&written.names, &bound).map(|()| bound)
     }
 
     /// SET clauses as position and value.
@@ -239,22 +249,7 @@ impl Binder<'_> {
                 }
             }
         }
-        let bound = bound.values;
-        for (column, value) in &bound {
-            let column_of = &table.columns[*column];
-            let always = column_of.generated.is_some() || column_of.identity == Some(Identity::Always);
-            if always && !matches!(value, Expr::Default) {
-                let message = format!("column \"{}\" can only be updated to DEFAULT", column_of.name);
-                let detail = match column_of.generated {
-                    Some(_) => format!("Column \"{}\" is a generated column.", column_of.name),
-                    None => {
-                        format!("Column \"{}\" is an identity column defined as GENERATED ALWAYS.", column_of.name)
-                    }
-                };
-                return Err(SqlError::new(SqlState::GeneratedAlways, message).with_detail(detail));
-            }
-        }
-        Ok(bound)
+        check_defaults_only(table, &bound.values).map(|()| bound.values)
     }
 
     /// `(a, b) = (SELECT …)`: each column takes its own from the row that the subquery answers. What runs it sees that the
@@ -442,4 +437,23 @@ fn columns_named(resolver: &Resolver<'_>, name: &ast::ObjectName, scope: &Scope<
     let part = |text: &str| ast::Ident::with_quote('"', text);
     let column = |column: &ScopeColumn| ast::Expr::CompoundIdentifier(vec![part(&found.name), part(&column.name)]);
     Ok(within.shown_columns(table).map(column).collect())
+}
+
+/// 428C9 for a value that is assigned to a column which is always generated.
+fn check_defaults_only(table: &TableDescriptor, assigned: &[(usize, Expr)]) -> SqlResult<()> {
+    for (column, value) in assigned {
+        let column_of = &table.columns[*column];
+        let always = column_of.generated.is_some() || column_of.identity == Some(Identity::Always);
+        if always && !matches!(value, Expr::Default) {
+            let message = format!("column \"{}\" can only be updated to DEFAULT", column_of.name);
+            let detail = match column_of.generated {
+                Some(_) => format!("Column \"{}\" is a generated column.", column_of.name),
+                None => {
+                    format!("Column \"{}\" is an identity column defined as GENERATED ALWAYS.", column_of.name)
+                }
+            };
+            return Err(SqlError::new(SqlState::GeneratedAlways, message).with_detail(detail));
+        }
+    }
+    Ok(())
 }
