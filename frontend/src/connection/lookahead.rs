@@ -5,7 +5,7 @@ use std::{pin::pin, sync::Arc};
 use bytes::BytesMut;
 use pgwire::messages::PgWireFrontendMessage as Message;
 use session::{PipelinedWrites, Prepared};
-use types::Datum;
+use types::{Datum, Oid};
 
 use super::{
     Connection, Stop,
@@ -22,10 +22,10 @@ impl Connection {
     /// Before a statement that others follow without a Sync.
     #[boxed::future]
     pub(super) async fn look_ahead(&mut self, prepared: &Arc<Prepared>, parameters: &[Datum]) -> Result<(), Stop> {
-        let mut runs = vec![parameters.to_vec()];
-        self.add_later_runs(prepared, &mut runs);
+        let mut runs = vec![(Arc::clone(prepared), parameters.to_vec())];
+        self.add_later_runs(&mut runs).await;
         if runs.len() > 1 {
-            let prefetching = PipelinedWrites::of(&mut self.session).prefetch(prepared, &runs);
+            let prefetching = PipelinedWrites::of(&mut self.session).prefetch(&runs);
             watch(&mut self.socket, &self.control, pin!(prefetching)).await??;
             self.prefetched_runs = runs.len();
         }
@@ -42,28 +42,25 @@ impl Connection {
         Ok(())
     }
 
-    /// Adds the parameters of the runs of a statement that have arrived whole and follow at once.
-    fn add_later_runs(&self, prepared: &Arc<Prepared>, runs: &mut Vec<Vec<Datum>>) {
+    /// Adds the statements that have arrived whole and follow at once, as long as they are of that kind, with their parameters.
+    async fn add_later_runs(&mut self, runs: &mut Vec<(Arc<Prepared>, Vec<Datum>)>) {
         let mut input = BytesMut::from(&self.socket.input[..self.socket.input.len().min(BYTES_MAX)]);
-        let (mut bound, mut is_parsed_anew) = (None, false);
+        let (mut unnamed, mut bound) = (self.unnamed.clone(), None);
         while runs.len() < STATEMENTS_MAX
             && let Ok(Taken::Whole(mut frame)) = wire::take_frame(&mut input)
             && let Ok(Request::Message { message, long_text: None }) = Request::decode(&mut frame)
         {
             match message {
-                Message::Parse(parse) if parse.name.is_none() && *parse.query == *prepared.text => {
-                    let mut types = parse.type_oids.iter().zip(&prepared.parameters);
-                    if types.any(|(declared, known)| ![0, known.0].contains(declared)) {
-                        return;
-                    }
-                    is_parsed_anew = true;
+                Message::Parse(parse) if parse.name.is_none() => {
+                    let declared: Vec<Oid> = parse.type_oids.iter().copied().map(Oid).collect();
+                    unnamed = PipelinedWrites::of(&mut self.session).prepare(&parse.query, &declared).await;
                 }
                 Message::Bind(bind) if bind.portal_name.is_none() => {
                     let name = bind.statement_name.as_deref().unwrap_or_default();
-                    let is_same = (name.is_empty() && is_parsed_anew)
-                        || statement(&self.unnamed, &self.session, name).is_ok_and(|next| Arc::ptr_eq(next, prepared));
-                    bound =
-                        is_same.then(|| decode_parameters(&bind, &prepared.parameters, &self.session).ok()).flatten();
+                    let Ok(next) = statement(&unnamed, &self.session, name).cloned() else { return };
+                    let parameters = decode_parameters(&bind, &next.parameters, &self.session);
+                    let is_accepted = PipelinedWrites::of(&mut self.session).accepts(&next);
+                    bound = parameters.ok().filter(|_| is_accepted).map(|parameters| (next, parameters));
                 }
                 Message::Describe(_) => {}
                 Message::Execute(execute) if execute.name.is_none() && execute.max_rows <= 0 && bound.is_some() => {

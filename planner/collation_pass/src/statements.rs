@@ -101,6 +101,7 @@ impl Walk<'_> {
             for checks in [&mut merge.policies.updated, &mut merge.policies.deleted, &mut merge.policies.changed] {
                 walk.each(policies(checks), &row)?;
             }
+            walk.each(views(&mut merge.view_checks), &row)?;
             for action in &mut merge.actions {
                 if let MergeAction::Insert(insert) = action {
                     walk.each(policies(&mut insert.row_checks), &row)?;

@@ -14,6 +14,8 @@ pub struct Merge {
     pub actions: Vec<MergeAction>,
     /// Policies for the rows that it changes.
     pub policies: MergePolicies,
+    /// WITH CHECK OPTION of the views that it writes through.
+    pub view_checks: Vec<crate::ViewCheck>,
     /// RETURNING, over a row of `rows` with the target's columns as they were written. Those rows then end with the columns that it
     /// reads of the source.
     pub returning: Option<Returning>,

@@ -24,16 +24,7 @@ fn with_line(error: SqlError, row: Option<u64>, place: String) -> SqlError {
 
 /// Names the line of an error. Line 0 stands for a row that does not come from COPY.
 pub fn at_line(error: SqlError, line: u64) -> SqlError {
-    at_lines(error, line, line)
-}
-
-/// Names the lines of a batch of rows, one of which has caused an error.
-pub fn at_lines(error: SqlError, first: u64, last: u64) -> SqlError {
-    match first {
-        0 => error,
-        _ if first == last => with_line(error, Some(first), format!("line {first}")),
-        _ => with_line(error, None, format!("lines {first} to {last}")),
-    }
+    if line == 0 { error } else { with_line(error, Some(line), format!("line {line}")) }
 }
 
 /// Names a line and shows it.

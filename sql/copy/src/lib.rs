@@ -24,7 +24,7 @@ mod text;
 mod values;
 mod writer;
 
-pub use context::{at_line, at_lines, in_table};
+pub use context::{at_line, in_table};
 pub use options::{CopyFormat, CopyOptions};
 pub use reader::Reader;
 pub use rejects::{Tolerance, Verbosity};

@@ -87,7 +87,7 @@ impl Changes<'_> {
         let bind = |text: &str| bind::row_expression(&self.draft.catalog, &owner.eval, table, text);
         let plan = IndexPlan::of(table, index, &bind)?;
         let schema = self.draft.catalog.schema_name(table.schema).unwrap_or_default();
-        let writer = TableWriter::new(table.clone().into(), schema.into(), vec![plan], Vec::new());
+        let writer = TableWriter::new(table.clone().into(), schema.into(), vec![plan]);
         let decoder = RowDecoder::all(table)?;
         let (client, mut waiting) = (self.store.client(), WaitingEntries::default());
         let context = eval::Context { session: &owner.eval, params: &[] };

@@ -1,101 +1,116 @@
-//! An INSERT whose rows are computed and checked now, and locked and written later together with those of the next ones.
+//! An INSERT whose rows pass the stages before the write now, and the others later, together with those of the next INSERTs.
+//!
+//! Its answer is computed at once, which is right unless a later stage fails.
 
 use std::sync::Arc;
 
-use access::rows::NewRow;
-use plan::Expr;
+use proto::ObjectMode;
 use sql_error::SqlResult;
 use types::Datum;
 
-use crate::{Dml, InsertPlan, Place, Prefetcher, Stored, TablePlan, Written, prefetch::share_relation};
+use crate::{
+    At, ChangePlan, Dml, Host, Prefetcher, Written,
+    events::EventQueue,
+    pipeline::{Batch, Pipeline, Progress, Row},
+    source::Source,
+    statement::Scope,
+};
 
-/// Rows of a statement beyond which it fills a round trip by itself.
-const ROWS_MAX: usize = 256;
-
-/// Rows that are yet to be checked for their unique and foreign keys, and written.
+/// Rows that are yet to be written, and checked for their unique and foreign keys.
 pub struct DeferredInsert {
-    table: Arc<TablePlan>,
-    rows: Vec<NewRow>,
-}
-
-/// Whether an INSERT can be answered from its values alone, unless it fails.
-pub(crate) fn is_deferrable(plan: &InsertPlan) -> bool {
-    let Some(values) = plan.values.as_ref().filter(|values| values.len() <= ROWS_MAX) else { return false };
-    let table = &plan.table;
-    let returned = plan.returning.iter().flat_map(|returning| &returning.exprs);
-    let mut computed = values.iter().flatten().chain(&table.defaults).chain(returned);
-    plan.on_conflict.is_none()
-        && plan.tree.is_none()
-        && plan.policies.iter().all(|policies| policies.is_empty())
-        && table.outgoing.iter().all(|foreign| !foreign.parent.family.is_partitioned())
-        && !computed.any(has_outside_effects)
-}
-
-/// Such a call must not be made if an earlier statement fails, and others may expect that statement's rows to be locked by then.
-fn has_outside_effects(expr: &Expr) -> bool {
-    plan::walk::any(
-        expr,
-        &mut |node| matches!(node, Expr::Call { function, .. } if functions::has_outside_effects(function.name) || function.is_of_transaction()),
-    )
+    plan: Arc<ChangePlan>,
+    rows: Vec<Row>,
+    /// A later row has failed. These are only written to see whether one of them fails first.
+    has_failed: bool,
 }
 
 impl DeferredInsert {
-    /// Computes the rows of a [deferrable](InsertPlan::is_deferrable) statement, and its answer.
+    /// Computes the rows of a [deferrable](ChangePlan::is_deferrable) statement, and its answer. If that is an error, the rows before it
+    /// are still to be written.
     #[boxed::future]
-    pub async fn new(dml: &mut Dml<'_>, plan: &InsertPlan) -> SqlResult<(Self, Written)> {
-        let (table, mut rows) = (Arc::clone(&plan.table), Vec::new());
-        for exprs in plan.values.iter().flatten() {
-            rows.push(dml.new_row(plan, dml.given_values(plan, exprs)?)?);
-        }
-        let rows = table.writer.prepare(rows, &dml.write_env()).await?;
-        let (place, mut written) = (Place::itself(&table), Written { count: rows.len() as u64, ..Written::default() });
-        for new in &rows {
-            table.check_place(&new.row, &dml.context())?;
-            written.returned.extend(plan.answer(&place, Stored { key: &new.key, row: &new.row, found: None }, dml)?);
-        }
-        // So that the tables stay as the plan has them until the rows are written.
-        for foreign in &table.outgoing {
-            if !dml.waits(foreign) && !share_relation(dml, foreign) {
-                dml.lock_related(&foreign.parent, proto::ObjectMode::RowShare).await?;
+    pub async fn new(host: &mut dyn Host, plan: &Arc<ChangePlan>, at: At<'_>) -> (Self, SqlResult<Written>) {
+        let Source::Values(rows) = &plan.source else { unreachable!("only VALUES are deferred") };
+        let (mut batch, mut scope, mut progress) =
+            (Batch::new((0..rows.len()).map(Row::of_values).collect()), scope_of(plan), Progress::default());
+        let mut pipeline = Pipeline::new(host, plan, at, &mut scope, &mut progress);
+        pipeline.compute(&mut batch).await;
+        pipeline.check_new_rows(&mut batch).await;
+        pipeline.make_keys(&mut batch).await;
+        let written = batch.len();
+        pipeline.answer(&mut batch).await;
+        // RETURNING fails once its row is written.
+        batch.rows.truncate(written.min(batch.len() + 1));
+        let outcome = batch.take_failure();
+        let insert = Self { plan: Arc::clone(plan), rows: batch.rows, has_failed: outcome.is_err() };
+        let outcome = match outcome {
+            Ok(()) => insert.lock_tables(&mut host.storage(at)).await,
+            failed => failed,
+        };
+        (insert, outcome.map(|()| progress.written))
+    }
+
+    /// So that the tables stay as the plan has them until the rows are written.
+    async fn lock_tables(&self, dml: &mut Dml<'_>) -> SqlResult<()> {
+        let table = &self.plan.target.named;
+        for key in &table.outgoing {
+            if !dml.state.deferred.defers(Some((key.oid, key.deferrable))) {
+                dml.lock_related(&key.parent, ObjectMode::RowShare).await?;
             }
         }
-        table.writer.share_if_keyless(&rows, &mut dml.write_env()).await?;
-        Ok((Self { table, rows }, written))
+        // Whoever has searched the table for children cannot see these rows yet.
+        dml.state.log.count(table.root);
+        table.writer.share_if_keyless(&self.rows, &mut dml.write_env()).await
     }
 
     /// Whether a newer plan of its statement takes the same rows.
-    pub fn fits(&self, plan: &InsertPlan) -> bool {
-        let (old, new) = (self.table.table(), plan.table.table());
-        old.oid == new.oid && old.columns.iter().map(|column| column.id).eq(new.columns.iter().map(|column| column.id))
+    pub fn fits(&self, plan: &ChangePlan) -> bool {
+        let (old, new) = (self.plan.table(), plan.table());
+        old.oid == new.oid && old.columns == new.columns
     }
 
     /// Goes by a plan that [fits](Self::fits).
     #[boxed::future]
-    pub async fn replan(&mut self, dml: &mut Dml<'_>, plan: &InsertPlan) -> SqlResult<()> {
-        self.table = Arc::clone(&plan.table);
-        let rows = std::mem::take(&mut self.rows).into_iter().map(|new| new.row).collect();
-        self.rows = self.table.writer.prepare(rows, &dml.write_env()).await?;
-        self.table.writer.share_if_keyless(&self.rows, &mut dml.write_env()).await
+    pub async fn replan(&mut self, host: &mut dyn Host, plan: &Arc<ChangePlan>, at: At<'_>) -> SqlResult<()> {
+        self.plan = Arc::clone(plan);
+        let (mut batch, mut scope, mut progress) =
+            (Batch::new(std::mem::take(&mut self.rows)), scope_of(plan), Progress::default());
+        let mut pipeline = Pipeline::new(host, plan, at, &mut scope, &mut progress);
+        pipeline.check_new_rows(&mut batch).await;
+        pipeline.make_keys(&mut batch).await;
+        batch.take_failure()?;
+        self.rows = batch.rows;
+        self.lock_tables(&mut host.storage(at)).await
+    }
+
+    pub fn rows(&self) -> usize {
+        self.rows.len()
     }
 
     /// About what it holds.
     pub fn bytes(&self) -> usize {
-        self.rows.iter().flat_map(|new| &new.row).map(|value| size_of::<Datum>() + value.heap_bytes()).sum()
+        self.rows.iter().flat_map(|row| &row.new.row).map(|value| size_of::<Datum>() + value.heap_bytes()).sum()
     }
 
     pub fn add_locks(&self, dml: &mut Dml<'_>, prefetcher: &mut Prefetcher) {
-        prefetcher.add_new(dml, &self.table, &self.rows);
+        self.rows.iter().for_each(|row| prefetcher.add_row(dml, &self.plan, row));
     }
 
-    /// Does what is left of the statement, whatever statement is running now.
+    /// Does what is left of the statement, whatever statement is running now. It keeps its rows, in case it has to do that again.
     #[boxed::future]
-    pub async fn write(&self, dml: &mut Dml<'_>) -> SqlResult<()> {
-        let running = dml.deferral.interrupt();
-        let written = match dml.write_new(&self.table, &self.rows).await {
-            Ok(()) => dml.run_deferred().await,
-            failed => failed,
-        };
-        dml.deferral.resume(running);
-        written
+    pub async fn write(&mut self, host: &mut dyn Host, at: At<'_>) -> SqlResult<()> {
+        let (mut batch, mut scope, mut progress) =
+            (Batch::new(std::mem::take(&mut self.rows)), scope_of(&self.plan), Progress::default());
+        progress.bulk.is_barred = true;
+        let mut pipeline = Pipeline::new(host, &self.plan, at, &mut scope, &mut progress);
+        pipeline.store(&mut batch).await;
+        pipeline.check_views(&mut batch).await;
+        let written = batch.take_failure();
+        self.rows = batch.rows;
+        if self.has_failed { written } else { scope.end(host, at, written).await }
     }
+}
+
+fn scope_of(plan: &ChangePlan) -> Scope {
+    assert!(plan.traits.recording.is_none(), "a deferred statement watches no table");
+    Scope { events: EventQueue::new(plan.shortcuts), watch: None }
 }

@@ -8,14 +8,14 @@ use std::sync::{Arc, OnceLock};
 
 use access::{eval, partitions, rows::wire_span};
 use catalog::{TableDescriptor, key};
-use dml::source_queries::{delete_query, rows_query, source_query};
+use dml::queries::query_of;
 use optimizer::{
     convert::convert_generic,
     expr::{remap, rewrite_rel},
     ir::{Node, Rel},
     optimize::{Folding, optimize},
 };
-use plan::{Expr, Members, Query, Relation, Statement, TableScan, visit::has_subquery, walk::any};
+use plan::{Expr, Members, Query, Statement, TableScan, walk::any};
 use proto::kv::Span;
 
 use crate::{Plan, Work};
@@ -64,32 +64,20 @@ fn of_plan(plan: &Plan) -> Option<Vec<Read>> {
             conditions: Vec::from_iter(condition.clone()),
         }]
     };
-    // Changes with triggers, or with subqueries over the rows that they write, are other kinds of work than these.
     match (&plan.statement, &plan.work) {
         (Statement::Query(query), Work::Keyed(_) | Work::Locked(_) | Work::Interpreted(_) | Work::Statement) => {
             of_query(plan, query)
         }
-        (Statement::Update(update), Work::Update(_) | Work::Parent(_)) => {
+        // Triggers, routines and the subqueries of later stages may read anything.
+        (_, Work::Change(change)) if change.runs_code() => None,
+        (Statement::Update(update), Work::Change(change)) if change.scans() => {
             Some(of_target(&update.target, &update.condition))
         }
-        (Statement::Delete(delete), Work::Delete(_) | Work::Parent(_)) => {
+        (Statement::Delete(delete), Work::Change(change)) if change.scans() => {
             Some(of_target(&delete.target, &delete.condition))
         }
-        (Statement::Update(update), Work::Statement) if update.cursor.is_none() => {
-            let target = (Relation::Scan(update.target.clone()), update.target.fields.clone());
-            let values = update
-                .assignments
-                .iter()
-                .map(|(_, value)| value)
-                .filter(|value| has_subquery(value))
-                .cloned()
-                .collect();
-            of_query(plan, &rows_query(&update.ctes, target, (update.from.as_ref(), update.condition.as_ref()), values))
-        }
-        (Statement::Delete(delete), Work::Statement) if delete.cursor.is_none() => {
-            of_query(plan, &delete_query(delete))
-        }
-        (Statement::Insert(insert), Work::Statement) => of_query(plan, &source_query(insert).ok()?),
+        (Statement::Merge(_), _) => None,
+        (statement, Work::Change(change)) if change.has_query() => of_query(plan, &query_of(statement)?),
         _ => None,
     }
 }

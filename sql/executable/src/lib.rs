@@ -7,7 +7,6 @@
 pub mod catalog_literals;
 mod footprint;
 pub mod integer_literals;
-mod kept;
 mod work;
 
 use std::sync::Arc;
@@ -15,14 +14,14 @@ use std::sync::Arc;
 use binder::Bound;
 use catalog::{Catalog, Descriptor, rights::Privileges};
 use catalog_store::Snapshot;
+use dml::locking::KeptPlans;
 pub use footprint::Footprint;
 use functions::EvalContext;
-pub use kept::{KeptChange, KeptPlans};
 use plan::{Access, Ddl, Field, Statement};
 use proto::ObjectMode;
 use sql_error::{SqlError, SqlResult};
 use types::{Oid, SqlType};
-pub use work::{Work, asks_subquery, conflict_exprs, is_changing, looked_up, work_of};
+pub use work::{Work, work_of};
 
 /// A bound statement with everything that can be decided before it runs.
 #[derive(Debug)]
@@ -43,7 +42,8 @@ pub struct Plan {
     pub parameters: Vec<SqlType>,
     pub fields: Option<Arc<[Field]>>,
     pub work: Work,
-    pub change: KeptChange,
+    /// What the first run of a query with a locking clause prepares for the next ones.
+    pub locking: KeptPlans,
     pub footprint: Footprint,
     /// Its text for the audit log, if it goes there.
     pub audited: Option<Arc<str>>,
@@ -65,7 +65,7 @@ impl Plan {
             locks: locks_of(&statement, &accesses, &snapshot.catalog),
             audited: audited_text(&statement, text),
             fields: fields.map(Into::into),
-            change: KeptChange::default(),
+            locking: KeptPlans::default(),
             fingerprint,
             statement,
             parameters,
@@ -77,7 +77,7 @@ impl Plan {
 
     /// The plan of a part of a statement, whose own plan has the privileges checked and the relations locked.
     pub fn of_part(statement: Statement, work: Work, snapshot: Arc<Snapshot>) -> Self {
-        let (reads_clock, of_transaction, denied, fingerprint, locks, parameters, fields, change) = Default::default();
+        let (reads_clock, of_transaction, denied, fingerprint, locks, parameters, fields, locking) = Default::default();
         Self {
             footprint: Footprint::default(),
             snapshot,
@@ -90,7 +90,7 @@ impl Plan {
             parameters,
             fields,
             work,
-            change,
+            locking,
             audited: None,
         }
     }

@@ -1,5 +1,7 @@
 //! Command tags: what CommandComplete says.
 
+use catalog::TriggerEvent;
+
 use std::fmt;
 
 /// The tag of a finished command, printed as PostgreSQL prints it.
@@ -26,6 +28,15 @@ pub enum CommandTag {
 }
 
 impl CommandTag {
+    /// That of an INSERT, UPDATE or DELETE of no row.
+    pub fn none_changed(event: TriggerEvent) -> Self {
+        match event {
+            TriggerEvent::Insert => Self::Insert(0),
+            TriggerEvent::Update => Self::Update(0),
+            TriggerEvent::Delete | TriggerEvent::Truncate => Self::Delete(0),
+        }
+    }
+
     /// Rows that the command has found or changed.
     pub fn rows(self) -> u64 {
         match self {

@@ -370,6 +370,7 @@ fn check(parameter: &Parameter, text: &str, present: &str) -> SqlResult<String> 
         {
             catalog::Placement::localities(parameter.name, text)
         }
+        crate::shortcuts::DISABLED => crate::shortcuts::parse(&stored).map(|_| stored),
         "client_encoding" => Ok(text::client_encoding(text)?.to_owned()),
         "search_path" => text::identifier_list("search_path", text).map(|_| stored),
         "application_name" | "cluster_name" => {

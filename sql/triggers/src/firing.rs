@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use catalog::{RoutineDescriptor, TriggerDescriptor, TriggerEvent};
+use catalog::{RoutineDescriptor, TriggerDescriptor, TriggerEvent, system_column};
 use types::{Datum, Oid, SqlType};
 
 /// A relation as its triggers see it.
@@ -24,9 +24,35 @@ pub struct Firing<'f> {
     pub old: Datum,
     pub new: Datum,
     /// Their system columns.
-    pub old_version: catalog::system_column::RowVersion,
-    pub new_version: catalog::system_column::RowVersion,
+    pub old_version: system_column::RowVersion,
+    pub new_version: system_column::RowVersion,
     /// Rows of the transition tables.
     pub old_rows: Datum,
     pub new_rows: Datum,
+}
+
+/// OLD or NEW with its system columns.
+#[derive(Clone)]
+pub struct RowVersion {
+    /// A record, or NULL.
+    pub row: Datum,
+    pub(crate) system: system_column::RowVersion,
+}
+
+impl RowVersion {
+    /// For an event that has no such row.
+    pub fn absent() -> Self {
+        Self { row: Datum::Null, system: system_column::RowVersion::unstored() }
+    }
+
+    /// As a queue keeps it.
+    pub fn to_values(&self) -> [Datum; 3] {
+        [self.row.clone(), self.system.ctid.clone(), Datum::Oid(self.system.xmin)]
+    }
+
+    /// The one that [such values](Self::to_values) begin with.
+    pub fn of_values(values: &[Datum]) -> Self {
+        let [row, ctid, Datum::Oid(xmin), ..] = values else { unreachable!("the values are those of a row version") };
+        Self { row: row.clone(), system: system_column::RowVersion { ctid: ctid.clone(), xmin: *xmin } }
+    }
 }

@@ -1,163 +1,128 @@
-//! Tables with their triggers, bound.
+//! The triggers of one table or view.
 
 use std::sync::Arc;
 
-use catalog::{Catalog, Language, RoutineDescriptor, TableDescriptor, TriggerDescriptor, TriggerEvent, TriggerTiming};
-use dml::{Place, TablePlan};
+use catalog::{
+    Catalog, RoutineDescriptor, TableDescriptor, TriggerDescriptor, TriggerEvent, TriggerTiming, system_column,
+};
 use functions::EvalContext;
-use plan::{Expr, ViewCheck, walk::needs_session};
+use plan::Expr;
 use resolver::BindContext;
 use sql_error::{SqlError, SqlResult};
 use types::{Datum, SqlType};
 
-use crate::TriggerRelation;
+use crate::{Firing, RowVersion, TriggerRelation};
 
 /// A trigger that is active.
 #[derive(Debug)]
-pub(crate) struct Trigger {
-    pub(crate) descriptor: TriggerDescriptor,
-    pub(crate) routine: Arc<RoutineDescriptor>,
-    /// WHEN: OLD is its first parameter, NEW its second.
-    pub(crate) condition: Option<Expr>,
+pub struct Trigger {
+    pub descriptor: TriggerDescriptor,
+    pub routine: Arc<RoutineDescriptor>,
+    /// WHEN, over [its parameters](Triggers::condition_params).
+    pub condition: Option<Expr>,
     /// Positions of UPDATE OF.
     columns: Vec<usize>,
-    /// It sees nothing of what the statement has done, so that rows can be written many at once.
-    pub(crate) only_computes: bool,
 }
 
-/// What happens to a table or to its rows.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Occasion<'c> {
-    pub(crate) event: TriggerEvent,
-    /// Positions of the columns that an UPDATE sets.
-    pub(crate) columns: &'c [usize],
-}
-
-/// A table as statements see it that its triggers attend.
 #[derive(Debug)]
-pub(crate) struct TriggeredTable {
-    pub(crate) plan: Arc<TablePlan>,
-    pub(crate) relation: TriggerRelation,
-    /// In the order in which they fire.
-    pub(crate) triggers: Vec<Trigger>,
-    /// Where it is behind the table that the statement names.
-    pub(crate) place: Place,
-    /// The latter.
-    named: Option<Arc<TriggeredTable>>,
+pub struct Triggers {
+    pub relation: TriggerRelation,
+    /// Those that are active in the session, in the order of their names.
+    pub list: Vec<Trigger>,
 }
 
-/// Whether a trigger fires at all.
-pub(crate) fn is_active(trigger: &TriggerDescriptor, eval: &EvalContext) -> bool {
-    trigger.enabled.fires(eval.is_replica())
-}
-
-impl TriggeredTable {
-    pub(crate) fn new(
-        table: &Arc<TableDescriptor>,
-        checks: &[ViewCheck],
-        catalog: &Catalog,
-        eval: &EvalContext,
-    ) -> SqlResult<Self> {
-        let plan = Arc::new(TablePlan::new(table, catalog, eval)?.through_views(checks));
-        Self::at(Place::itself(&plan), None, catalog, eval)
-    }
-
-    /// A table behind the one that a statement names.
-    pub(crate) fn behind(place: Place, named: &Arc<Self>, catalog: &Catalog, eval: &EvalContext) -> SqlResult<Self> {
-        Self::at(place, Some(Arc::clone(named)), catalog, eval)
-    }
-
-    fn at(place: Place, named: Option<Arc<Self>>, catalog: &Catalog, eval: &EvalContext) -> SqlResult<Self> {
-        let plan = Arc::clone(&place.table);
-        let table = plan.table();
-        let columns: Vec<(String, SqlType)> =
+impl Triggers {
+    pub fn new(table: &TableDescriptor, catalog: &Catalog, eval: &EvalContext) -> SqlResult<Self> {
+        let columns: Arc<[(String, SqlType)]> =
             table.columns.iter().map(|column| (column.name.clone(), column.sql_type)).collect();
         let context = BindContext { catalog, eval };
         let bind = |descriptor: &TriggerDescriptor| {
             let routine = catalog.routine(descriptor.function).cloned();
             let routine = routine.ok_or_else(|| SqlError::internal("a trigger without a function"))?;
-            let condition = descriptor.condition.as_deref();
-            let condition = condition
-                .map(|text| {
-                    binder::bind_trigger_condition(text, (columns.clone(), table.oid.row_type()), descriptor, &context)
-                })
-                .transpose()?;
-            let places = descriptor.columns.iter().filter_map(|column| table.position(*column)).collect();
-            let is_routine = |name: &str| catalog.routines_named(name).next().is_some();
-            let only_computes = !condition.as_ref().is_some_and(needs_session)
-                && routine.language == Language::PlPgSql
-                && plpgsql::only_computes(&routine.body, &is_routine);
-            Ok(Trigger { descriptor: descriptor.clone(), routine, condition, columns: places, only_computes })
+            let bind = |text| {
+                binder::bind_trigger_condition(text, (columns.to_vec(), table.oid.row_type()), descriptor, &context)
+            };
+            let condition = descriptor.condition.as_deref().map(bind).transpose()?;
+            let columns = descriptor.columns.iter().filter_map(|column| table.position(*column)).collect();
+            Ok(Trigger { descriptor: descriptor.clone(), routine, condition, columns })
         };
-        let triggers =
-            table.triggers.iter().filter(|trigger| is_active(trigger, eval)).map(bind).collect::<SqlResult<_>>()?;
-        let relation = TriggerRelation {
-            oid: table.oid,
-            name: table.name.clone(),
-            schema: catalog.schema_name(table.schema).unwrap_or_default().to_owned(),
-            columns: columns.into(),
-        };
-        Ok(Self { relation, triggers, place, named, plan })
+        let active = table.triggers.iter().filter(|trigger| trigger.enabled.fires(eval.is_replica()));
+        let list = active.map(bind).collect::<SqlResult<_>>()?;
+        let schema = catalog.schema_name(table.schema).unwrap_or_default().to_owned();
+        Ok(Self { relation: TriggerRelation { oid: table.oid, name: table.name.clone(), schema, columns }, list })
     }
 
-    /// The table that the statement names: this one, or the one that it is behind.
-    pub(crate) fn named(self: &Arc<Self>) -> &Arc<Self> {
-        self.named.as_ref().unwrap_or(self)
-    }
-
-    /// Positions that an UPDATE sets. As in PostgreSQL, generated columns count.
-    pub(crate) fn with_generated(&self, columns: &[usize]) -> Vec<usize> {
-        let generated = self.plan.generated.iter().map(|(column, _)| *column);
-        columns.iter().copied().chain(generated).collect()
-    }
-
-    /// The triggers for an occasion, with their numbers.
-    pub(crate) fn firing(
+    /// Those of one kind, with their positions.
+    pub fn matching(
         &self,
         timing: TriggerTiming,
         for_each_row: bool,
-        occasion: Occasion<'_>,
+        event: TriggerEvent,
     ) -> impl Iterator<Item = (usize, &Trigger)> {
-        self.triggers.iter().enumerate().filter(move |(_, trigger)| {
-            trigger.descriptor.timing == timing
-                && trigger.descriptor.for_each_row == for_each_row
-                && trigger.fires_for(occasion)
+        self.list.iter().enumerate().filter(move |(_, Trigger { descriptor, .. })| {
+            descriptor.timing == timing && descriptor.for_each_row == for_each_row && descriptor.events.contains(&event)
         })
     }
 
-    /// Whether something that may look at the table comes between the rows of a statement.
-    pub(crate) fn is_seen_between(&self, event: TriggerEvent) -> bool {
-        let sees = |trigger: &Trigger| {
-            let Trigger { descriptor, .. } = trigger;
-            descriptor.timing == TriggerTiming::Before
-                && descriptor.for_each_row
-                && descriptor.events.contains(&event)
-                && !trigger.only_computes
-        };
-        self.triggers.iter().any(sees) || (event != TriggerEvent::Delete && self.plan.calls_routines())
+    pub fn has(&self, timing: TriggerTiming, for_each_row: bool, event: TriggerEvent) -> bool {
+        self.matching(timing, for_each_row, event).next().is_some()
     }
 
-    /// Whether triggers want to see all rows that a statement has changed.
-    pub(crate) fn wants_rows(&self, event: TriggerEvent) -> bool {
-        self.triggers.iter().any(|trigger| {
-            let Trigger { descriptor, .. } = trigger;
-            descriptor.events.contains(&event) && (descriptor.old_table.is_some() || descriptor.new_table.is_some())
+    /// Whether one of them has an OLD TABLE for an event, and whether one has a NEW TABLE.
+    pub fn transition_tables(&self, event: TriggerEvent) -> [bool; 2] {
+        let all = self.list.iter().map(|trigger| &trigger.descriptor).filter(|trigger| trigger.events.contains(&event));
+        all.fold([false; 2], |[old, new], trigger| {
+            [old || trigger.old_table.is_some(), new || trigger.new_table.is_some()]
         })
     }
 
-    /// A row as OLD or NEW.
-    pub(crate) fn record(&self, row: &[Datum]) -> Datum {
+    /// A row as a record.
+    pub fn record(&self, row: &[Datum]) -> Datum {
         let field = |(value, (_, sql_type)): (&Datum, &(String, SqlType))| (sql_type.oid, value.clone());
         Datum::Record(row.iter().zip(self.relation.columns.iter()).map(field).collect())
+    }
+
+    /// A row as OLD or NEW. One that is not stored has an empty key.
+    pub fn version(&self, row: &[Datum], key: &[u8], writer: u32) -> RowVersion {
+        let system = match key.is_empty() {
+            true => system_column::RowVersion::unstored(),
+            false => system_column::RowVersion::stored(key, writer),
+        };
+        RowVersion { row: self.record(row), system }
+    }
+
+    pub fn condition_params(&self, old: &RowVersion, new: &RowVersion) -> Vec<Datum> {
+        binder::trigger_condition_params(self.relation.oid, [old, new].map(|version| (&version.row, &version.system)))
+    }
+
+    /// One of them as it fires, without transition tables.
+    pub fn firing<'f>(
+        &'f self,
+        trigger: &'f Trigger,
+        event: TriggerEvent,
+        old: RowVersion,
+        new: RowVersion,
+    ) -> Firing<'f> {
+        Firing {
+            trigger: &trigger.descriptor,
+            routine: &trigger.routine,
+            relation: &self.relation,
+            event,
+            old: old.row,
+            new: new.row,
+            old_version: old.system,
+            new_version: new.system,
+            old_rows: Datum::Null,
+            new_rows: Datum::Null,
+        }
     }
 }
 
 impl Trigger {
-    fn fires_for(&self, occasion: Occasion<'_>) -> bool {
-        let Occasion { event, columns } = occasion;
-        self.descriptor.events.contains(&event)
-            && (event != TriggerEvent::Update
-                || self.columns.is_empty()
-                || self.columns.iter().any(|column| columns.contains(column)))
+    /// Whether its UPDATE OF lets it fire for an event that assigns the columns at these positions.
+    pub fn is_about(&self, event: TriggerEvent, assigned: &[usize]) -> bool {
+        event != TriggerEvent::Update
+            || self.columns.is_empty()
+            || self.columns.iter().any(|column| assigned.contains(column))
     }
 }

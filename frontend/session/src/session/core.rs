@@ -9,12 +9,13 @@ use catalog::{
 };
 use catalog_store::{PrivateCatalog, Snapshot};
 use ddl::Actor;
+use dml::ActionPlans;
 use functions::{EvalContext, ObjectNames};
 use futures::future::BoxFuture;
 use proto::Timestamp;
+use settings::Shortcuts;
 use settings::{Gate, Settings, TcpSettings, identity::Identities, named_configuration, parameters};
 use sql_error::{Notice, SqlError, SqlResult, SqlState};
-use triggers::TriggerState;
 use types::{FormatSettings, Oid};
 
 use crate::{
@@ -108,7 +109,7 @@ pub struct Session {
     pub(super) routines: Routines,
     pub(super) inserts: InsertQueue,
     /// Tables with triggers.
-    pub(super) trigger_state: TriggerState,
+    pub(super) action_plans: ActionPlans,
     pub(super) walsender: Walsender,
     /// Of a session without a client.
     pub(super) worker: Option<Worker>,
@@ -240,7 +241,7 @@ impl Session {
             stale_since: Timestamp::ZERO,
             routines: Routines::default(),
             inserts: InsertQueue::default(),
-            trigger_state: TriggerState::default(),
+            action_plans: ActionPlans::default(),
             walsender: Walsender::new(start.replication, &role)?,
             worker,
             activity,
@@ -471,7 +472,8 @@ impl SessionState {
                 }
                 let restricted = settings.show("restrict_nonsystem_relation_kind").map(|(_, value)| value);
                 let is_replica = settings.shown_value("session_replication_role") == "replica";
-                let limits = (effective.row_security, is_replica, restricted.unwrap_or_default());
+                let shortcuts = Shortcuts::from_settings(|name| Some(settings.shown_value(name).to_string()));
+                let limits = (effective.row_security, is_replica, restricted.unwrap_or_default(), shortcuts);
                 environment.fingerprint = fingerprint(self.database, &environment.eval, snapshot, &limits);
                 // For the built-in domains, whose checks do not read the statement's time.
                 self.host.eval.store(Some(Arc::new(environment.eval.clone())));
@@ -605,7 +607,12 @@ fn existing_schemas(path: &[String], eval: &EvalContext, catalog: &Catalog) -> A
 }
 
 /// A number for everything of a session that the binding of a statement depends on.
-fn fingerprint(database: Oid, eval: &EvalContext, snapshot: &Snapshot, limits: &(bool, bool, String)) -> u64 {
+fn fingerprint(
+    database: Oid,
+    eval: &EvalContext,
+    snapshot: &Snapshot,
+    limits: &(bool, bool, String, Shortcuts),
+) -> u64 {
     let state = ahash::RandomState::with_seeds(1, 2, 3, 4);
     let temporary = Some(eval.temp_schema()).filter(|schema| snapshot.catalog.schema(schema).is_some());
     state.hash_one((database, &eval.user, &eval.search_path, temporary, limits, format!("{:?}", eval.format)))

@@ -53,7 +53,7 @@ pub(super) fn lacking<'e>(entries: &'e [Entry], others: &[Entry]) -> Vec<&'e Ent
 }
 
 /// Whether two values are stored alike. Equal ones need not be: an expression can tell 1.0 from 1.00.
-pub(super) fn is_unchanged(old: &Datum, new: &Datum) -> bool {
+pub fn is_unchanged(old: &Datum, new: &Datum) -> bool {
     let stored = |value: &Datum| {
         let mut bytes = Vec::new();
         encode_payload(value, &mut bytes);

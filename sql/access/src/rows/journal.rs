@@ -58,15 +58,15 @@ impl Recorder {
 
     /// A change of a locked row, before it is written.
     #[boxed::future]
-    pub(super) async fn update(&self, change: &RowChange, env: &mut WriteEnv<'_>) -> SqlResult<()> {
+    pub(super) async fn update(&self, change: &RowChange<'_>, env: &mut WriteEnv<'_>) -> SqlResult<()> {
         self.check("update", self.refusals[0])?;
-        let (mut old, mut new) = (Cow::from(&change.old[..]), Cow::from(&change.new[..]));
-        self.fill_unread(&change.key, [&mut old, &mut new], env).await?;
+        let (mut old, mut new) = (Cow::from(change.old), Cow::from(change.new));
+        self.fill_unread(change.key, [&mut old, &mut new], env).await?;
         let changes_identity = |key: &Vec<usize>| key.iter().any(|at| !is_unchanged(&old[*at], &new[*at]));
         if self.identity.as_ref().is_none_or(changes_identity) {
-            self.append(env.txn, env.context.session, &change.key, Step::Former, &self.identity_of(&old))?;
+            self.append(env.txn, env.context.session, change.key, Step::Former, &self.identity_of(&old))?;
         }
-        self.append(env.txn, env.context.session, &change.key, Step::Update, &new)
+        self.append(env.txn, env.context.session, change.key, Step::Update, &new)
     }
 
     /// A locked row, before it is removed.

@@ -87,7 +87,7 @@ pub(super) fn duplicate_key(
 }
 
 /// 23502 for NULL in a column that takes none.
-pub(super) fn null_value(
+pub fn null_value(
     table: &TableDescriptor,
     schema: &str,
     position: usize,
@@ -103,7 +103,7 @@ pub(super) fn null_value(
 }
 
 /// 23514 for a row that breaks a CHECK constraint.
-pub(super) fn check_violation(
+pub fn check_violation(
     table: &TableDescriptor,
     schema: &str,
     constraint: &str,

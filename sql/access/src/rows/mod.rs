@@ -24,7 +24,7 @@ mod writer;
 
 pub use cooperative::yield_point;
 pub use disclosure::Readable;
-pub use entries::{Entry, IndexPlan, PartDecoder, index_plans};
+pub use entries::{Entry, IndexPlan, PartDecoder, index_plans, is_unchanged};
 pub(crate) use exclusion::Exclusion;
 pub use expand::{
     expand, expand_beside, expand_locked, expand_seen, read_expanded, take_batch, try_expand_seen, unread_bytes,
@@ -34,8 +34,8 @@ pub use guard::admits;
 pub(crate) use guard::key_values;
 pub use journal::{Recorder, journal_of};
 pub use latest::{Latest, forward, has_left_partition, lock_latest, lock_same_row};
+pub use messages::{check_violation, duplicated, hidden_row, null_value, outside_partition};
 pub(crate) use messages::{describe_entry, describe_key, detailed};
-pub use messages::{duplicated, hidden_row, outside_partition};
 pub use out_of_line::StoredRow;
 pub use own_storage::{LOADED_MIN, OwnStorage};
 pub use references::ForeignKey;
@@ -44,4 +44,4 @@ pub use sections::Histograms;
 pub(crate) use sections::blocks_of;
 pub use unique::{CLAIM, Conflict, ConflictSearch};
 pub use waiting::{WaitingEntries, WaitingEntry};
-pub use writer::{NewRow, RowChange, TableWriter, WriteEnv, new_row_id};
+pub use writer::{NewRow, RowChange, TableWriter, WriteEnv, new_row_id, new_row_ids};

@@ -124,14 +124,14 @@ pub(super) fn delete_values(txn: &mut kv::Txn, key: &[u8], pointers: &[Pointer])
 /// key is to hold.
 pub(super) fn replace_values(
     table: &TableDescriptor,
-    (change, new_key): (&RowChange, &Bytes),
+    (change, new_key): (&RowChange<'_>, &Bytes),
     pointers: &[Pointer],
     env: &mut WriteEnv<'_>,
 ) -> SqlResult<Bytes> {
-    let (mut new, mut kept, mut replaced) = (Cow::Borrowed(change.new.as_slice()), Vec::new(), Vec::new());
+    let (mut new, mut kept, mut replaced) = (Cow::Borrowed(change.new), Vec::new(), Vec::new());
     for pointer in pointers {
         match table.position(pointer.column) {
-            Some(at) if *new_key == change.key && stays(&change.old[at], &change.new[at]) => {
+            Some(at) if new_key == change.key && stays(&change.old[at], &change.new[at]) => {
                 new.to_mut()[at] = row::pointer_placeholder();
                 kept.push(*pointer);
             }
@@ -143,7 +143,7 @@ pub(super) fn replace_values(
     }
     let value = row::encode_row(table, &new, env.context.session.writer()?)?;
     let stored = StoredRow::new(env.client, new_key, value.into(), &kept)?;
-    delete_values(env.txn, &change.key, &replaced);
+    delete_values(env.txn, change.key, &replaced);
     Ok(stored.put_values(env.txn))
 }
 

@@ -10,7 +10,7 @@ use catalog::{
 use functions::{EvalContext, cast::cast};
 use plan::Members;
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::{CastContext, Datum, Oid, SqlType, compare};
+use types::{CastContext, Datum, Oid, PgVersion, SqlType, compare};
 
 use super::messages::describe_key;
 use crate::{eval, partitions};
@@ -47,6 +47,7 @@ pub struct ForeignKey {
 /// A foreign key as it was defined.
 #[derive(Clone, Debug)]
 struct Definition {
+    constraint: Oid,
     /// The table, which may be above the child.
     oid: Oid,
     name: String,
@@ -227,8 +228,39 @@ impl ForeignKey {
     }
 
     /// The table that it was defined for: the child, or a partitioned one above it.
-    pub fn defined_for(&self) -> Oid {
-        self.defined.oid
+    pub fn defining_table<'c>(&'c self, catalog: &'c Catalog) -> &'c Arc<TableDescriptor> {
+        catalog.table(self.defined.oid).unwrap_or(&self.child)
+    }
+
+    /// The constraint of that table.
+    pub fn defined_as(&self) -> Oid {
+        self.defined.constraint
+    }
+
+    pub fn action(&self, is_delete: bool) -> ReferentialAction {
+        if is_delete { self.on_delete } else { self.on_update }
+    }
+
+    pub fn changes_children(&self, is_delete: bool) -> bool {
+        !matches!(self.action(is_delete), ReferentialAction::NoAction | ReferentialAction::Restrict)
+    }
+
+    /// Positions in the child's columns that an action assigns.
+    pub fn changed_columns(&self, is_delete: bool) -> &[usize] {
+        if is_delete { &self.set_columns } else { &self.columns }
+    }
+
+    /// Whether a child's row has to be checked that is new, or had the `old` values.
+    pub fn needs_check(&self, new: &[Datum], old: Option<&[Datum]>) -> bool {
+        match self.columns.iter().filter(|at| new[**at].is_null()).count() {
+            0 => old.is_none_or(|old| self.columns.iter().any(|at| !is_same(&old[*at], &new[*at]))),
+            nulls => self.match_full && nulls < self.columns.len(),
+        }
+    }
+
+    /// Whether a child's row has these values in the referencing columns, where NULL equals NULL.
+    pub fn has_values(&self, row: &[Datum], values: &[Datum]) -> bool {
+        self.columns.iter().zip(values).all(|(at, value)| is_same(&row[*at], value))
     }
 
     /// Whether the parent's primary key is referenced, so that the entry is the row itself.
@@ -308,17 +340,27 @@ impl ForeignKey {
         SqlError::new(SqlState::ForeignKeyViolation, message).with_detail(detail).with_constraint(&self.name)
     }
 
-    /// 23503 for a parent's row that is still referred to.
-    pub fn still_referenced(&self, parent_row: &[Datum], catalog: &Catalog, eval: &EvalContext) -> SqlError {
+    /// 23503 for a parent's row that is still referred to. From version 18 on, PostgreSQL says 23001 if the key `restricts`.
+    pub fn still_referenced(
+        &self,
+        parent_row: &[Datum],
+        restricts: bool,
+        catalog: &Catalog,
+        eval: &EvalContext,
+    ) -> SqlError {
         let columns = self.referenced.iter().map(|at| self.parent.columns[*at].id);
         let key = describe_key(&self.parent, columns, parent_row, eval);
+        let (state, setting, still) = match restricts && eval.format.version == PgVersion::V18 {
+            true => (SqlState::RestrictViolation, "RESTRICT setting of ", ""),
+            false => (SqlState::ForeignKeyViolation, "", "still "),
+        };
         let message = format!(
-            "update or delete on table \"{}\" violates foreign key constraint \"{}\" on table \"{}\"",
+            "update or delete on table \"{}\" violates {setting}foreign key constraint \"{}\" on table \"{}\"",
             self.parent.name, self.defined.name, self.defined.table
         );
         let schema = catalog.schema_name(self.child.schema).unwrap_or_default();
-        SqlError::new(SqlState::ForeignKeyViolation, message)
-            .with_detail(format!("{key} is still referenced from table \"{}\".", self.defined.table))
+        SqlError::new(state, message)
+            .with_detail(format!("{key} is {still}referenced from table \"{}\".", self.defined.table))
             .with_table(schema, &self.defined.table)
             .with_constraint(&self.defined.name)
     }
@@ -355,7 +397,17 @@ fn definition_of(child: &TableDescriptor, constraint: &ConstraintDescriptor, cat
             _ => None,
         }
     });
-    Definition { oid: table.oid, name: whole.name.clone(), table: table.name.clone(), parts: parts.collect() }
+    Definition {
+        constraint: whole.oid,
+        oid: table.oid,
+        name: whole.name.clone(),
+        table: table.name.clone(),
+        parts: parts.collect(),
+    }
+}
+
+fn is_same(one: &Datum, other: &Datum) -> bool {
+    if one.is_null() || other.is_null() { one.is_null() && other.is_null() } else { compare::equal(one, other) }
 }
 
 fn converted(value: &Datum, from: SqlType, to: SqlType, eval: &EvalContext) -> Option<Datum> {

@@ -155,15 +155,15 @@ impl TableWriter {
     }
 
     /// Adds the locks that [`Self::update`] is going to ask for.
-    pub fn want_for_update(&self, change: &RowChange, context: &eval::Context<'_>, wanted: &mut kv::WantedLocks) {
+    pub fn want_for_update(&self, change: &RowChange<'_>, context: &eval::Context<'_>, wanted: &mut kv::WantedLocks) {
         let is_changed = |at: &usize| !is_unchanged(&change.old[*at], &change.new[*at]);
         let mut computed = self.indexes.iter().zip(&self.costly_inputs).filter(|(plan, _)| plan.index.unique);
-        if self.changes_key(&change.old, &change.new) {
+        if self.changes_key(change.old, change.new) {
             wanted.add(LockMode::Update, change.key.clone());
         } else if !computed.any(|(_, inputs)| inputs.iter().flatten().any(is_changed)) {
             return;
         }
-        let [old, new] = [&change.old, &change.new].map(|row| self.unique_keys_of(row, context).unwrap_or_default());
+        let [old, new] = [change.old, change.new].map(|row| self.unique_keys_of(row, context).unwrap_or_default());
         new.into_iter().filter(|key| !old.contains(key)).for_each(|(_, key)| wanted.add(CLAIM, key));
     }
 
@@ -175,17 +175,19 @@ impl TableWriter {
         search @ ConflictSearch { arbiters, .. }: ConflictSearch<'_>,
         env: &mut WriteEnv<'_>,
     ) -> SqlResult<Option<Conflict>> {
+        // A deferrable arbiter is an error only for a row that has found no conflict in the indexes before it.
+        let all = self.indexes.iter().map(|plan| plan.index.id);
+        let deferrable = all.filter(|index| is_arbiter(*index, arbiters) && self.may_wait(*index)).min();
         let (indexes, keys): (Vec<IndexId>, Vec<Bytes>) = self
             .unique_keys(new)
-            .filter(|(index, _)| is_arbiter(*index, arbiters))
+            .filter(|(index, _)| is_arbiter(*index, arbiters) && deferrable.is_none_or(|first| *index < first))
             .map(|(index, key)| (index, key.clone()))
             .unzip();
-        indexes.iter().try_for_each(|index| self.check_arbiter(*index))?;
         let mut awaited = None;
         for _ in 0..ROUNDS_MAX {
             yield_point().await?;
             match self.look_for_conflict(new, search, (&indexes, &keys), awaited, env).await? {
-                Found::Free => return Ok(None),
+                Found::Free => return deferrable.map_or(Ok(()), |index| self.check_arbiter(index)).map(|()| None),
                 Found::InTheWay(conflict) => return Ok(Some(conflict)),
                 Found::Held(at) => awaited = Some(at),
                 Found::Gone => awaited = None,

@@ -18,7 +18,6 @@ const WAITING_MAX: usize = 4 << 20;
 /// An entry that waits, or a row that an exclusion constraint is yet to be asked about.
 #[derive(Clone, Debug)]
 pub struct WaitingEntry {
-    pub table: Oid,
     pub index: IndexId,
     pub row_key: Bytes,
     /// The constraint, and when it is checked.
@@ -38,11 +37,6 @@ impl WaitingEntries {
     /// What the statement has left.
     pub fn take(&mut self) -> Vec<WaitingEntry> {
         std::mem::take(&mut self.noted)
-    }
-
-    /// Puts back what an interrupted statement had left.
-    pub fn put_back(&mut self, noted: Vec<WaitingEntry>) {
-        self.noted = noted;
     }
 
     pub(super) fn note(&mut self, entry: WaitingEntry) -> SqlResult<()> {
@@ -70,7 +64,7 @@ impl TableWriter {
     /// Has a row checked later.
     pub(super) fn note_waiting(&self, index: IndexId, row_key: &Bytes, env: &mut WriteEnv<'_>) -> SqlResult<()> {
         let Some(constraint) = self.waiting_constraint(index) else { return Ok(()) };
-        env.waiting.note(WaitingEntry { table: self.table.oid, index, row_key: row_key.clone(), constraint })
+        env.waiting.note(WaitingEntry { index, row_key: row_key.clone(), constraint })
     }
 
     fn waiting_constraint(&self, index: IndexId) -> Option<(Oid, Deferrable)> {

@@ -1,24 +1,22 @@
-//! Writing rows of one table: NOT NULL, CHECK, unique keys, index entries.
+//! Writing rows of one table with their index entries, which checks unique keys and exclusion constraints.
 //!
 //! # Invariants
 //! * A row's key is locked before it is written; keys of unique index entries too. Entries that are not unique hold the
 //!   row's key and are protected by its lock.
 //! * The index entries of a table are exactly those of its rows, at every snapshot.
 //!
-//! Does not: foreign keys (see `dml::references`), choose rows, evaluate assignments.
+//! Does not: choose rows, compute their values, or check other constraints. `dml` does.
 
 use std::sync::Arc;
 
 use ahash::AHashSet;
 use bytes::Bytes;
 use catalog::{
-    ConstraintDescriptor, IndexId, TableDescriptor,
+    IndexId, TableDescriptor,
     key::{self, forwarding::Fate},
     row::{self, Pointer},
 };
-use copy::at_line;
 use functions::RelationUse;
-use plan::{Expr, ViewCheck};
 use proto::Timestamp;
 use sql_error::{SqlError, SqlResult};
 use types::Datum;
@@ -52,11 +50,11 @@ impl WriteEnv<'_> {
 }
 
 /// A row that is replaced.
-#[derive(Clone, Debug)]
-pub struct RowChange {
-    pub key: Bytes,
-    pub old: Vec<Datum>,
-    pub new: Vec<Datum>,
+#[derive(Clone, Copy, Debug)]
+pub struct RowChange<'r> {
+    pub key: &'r Bytes,
+    pub old: &'r [Datum],
+    pub new: &'r [Datum],
 }
 
 /// Writes rows of one table. Made once for a plan.
@@ -69,47 +67,32 @@ pub struct TableWriter {
     /// For each index whose entries are costly to compute, the columns that they depend on.
     pub(super) costly_inputs: Vec<Option<Vec<usize>>>,
     key_columns: Vec<usize>,
-    checks: Vec<(ConstraintDescriptor, Expr)>,
-    /// Conditions of the views that rows are written through.
-    view_checks: Vec<ViewCheck>,
     /// Set if the change feed is to hear of its changes.
     recorder: Option<Box<Recorder>>,
 }
 
 /// A new row with its keys.
+#[derive(Default)]
 pub struct NewRow {
     pub row: Vec<Datum>,
     pub key: Bytes,
     pub entries: Vec<Entry>,
-    /// The line of COPY data that it comes from, or 0.
-    pub line: u64,
     /// The transaction's number.
     writer: u32,
 }
 
 impl TableWriter {
-    pub fn new(
-        table: Arc<TableDescriptor>,
-        schema: Arc<str>,
-        indexes: Vec<IndexPlan>,
-        checks: Vec<(ConstraintDescriptor, Expr)>,
-    ) -> Self {
+    pub fn new(table: Arc<TableDescriptor>, schema: Arc<str>, indexes: Vec<IndexPlan>) -> Self {
         let costly_inputs = indexes.iter().map(|index| index.costly_inputs(&table)).collect();
         let keys = table.indexes.iter().filter(|index| index.unique && index.predicate.is_none());
         let columns = keys.filter(|index| !index.has_expressions()).flat_map(|index| &index.columns);
         let key_columns = columns.filter_map(|column| table.position(column.column)).collect();
-        Self { table, schema, indexes, costly_inputs, key_columns, checks, view_checks: Vec::new(), recorder: None }
+        Self { table, schema, indexes, costly_inputs, key_columns, recorder: None }
     }
 
     /// The same that records its changes if the table is journaled.
     pub fn recording(self, catalog: &catalog::Catalog) -> Self {
         Self { recorder: Recorder::of(&self.table, catalog).map(Box::new), ..self }
-    }
-
-    /// Has new rows satisfy views, too. Conditions with subqueries are the session's to check.
-    pub fn check_views(&mut self, checks: &[ViewCheck]) {
-        let plain = checks.iter().filter(|check| !plan::visit::has_subquery(&check.condition));
-        self.view_checks = plain.cloned().collect();
     }
 
     /// Positions of the columns that are read for a row's key and index entries when some columns change and the key does not.
@@ -126,106 +109,47 @@ impl TableWriter {
         columns
     }
 
-    /// Positions of the columns that CHECK and WITH CHECK OPTION read.
-    pub fn checked_columns(&self) -> Vec<usize> {
-        let checks = self.checks.iter().map(|(_, condition)| condition);
-        checks.chain(self.view_checks.iter().map(|check| &check.condition)).flat_map(plan::visit::columns_of).collect()
-    }
-
-    /// NOT NULL and CHECK.
-    pub fn check(&self, row: &[Datum], context: &eval::Context<'_>) -> SqlResult<()> {
-        let eval = context.session;
-        for (at, column) in self.table.columns.iter().enumerate() {
-            if column.not_null && row[at].is_null() {
-                return Err(messages::null_value(&self.table, &self.schema, at, row, eval));
-            }
-        }
-        for (constraint, condition) in &self.checks {
-            if matches!(context.value(condition, row)?, Datum::Bool(false)) {
-                return Err(messages::check_violation(&self.table, &self.schema, &constraint.name, row, eval));
-            }
-        }
+    /// Gives a new row its key and index entries. A table without a primary key needs an [id](new_row_ids) for it.
+    pub fn make_keys(&self, new: &mut NewRow, id: Option<i64>, context: &eval::Context<'_>) -> SqlResult<()> {
+        new.key = key::primary_key(&self.table, &new.row, id)?.into();
+        (new.entries, new.writer) = (self.entries(&new.row, &new.key, context)?, context.session.writer()?);
         Ok(())
     }
 
-    /// WITH CHECK OPTION, for a row that was written: one that is only proposed, and gives way to another, may look as it likes.
-    pub fn check_shown(&self, row: &[Datum], context: &eval::Context<'_>) -> SqlResult<()> {
-        for check in &self.view_checks {
-            if !context.condition(&check.condition, row)? {
-                return Err(messages::hidden_row(&self.table, &check.view, row, context.session));
-            }
-        }
-        Ok(())
-    }
-
-    /// 23514 for a row that a constraint of this name forbids.
-    pub fn violation(&self, constraint: &str, row: &[Datum], eval: &functions::EvalContext) -> SqlError {
-        messages::check_violation(&self.table, &self.schema, constraint, row, eval)
-    }
-
-    /// New rows with their keys. Tables without a primary key take fresh row ids, ascending as the rows come.
-    pub async fn prepare(&self, rows: Vec<Vec<Datum>>, env: &WriteEnv<'_>) -> SqlResult<Vec<NewRow>> {
-        self.prepare_lines(rows, |_| 0, env).await
-    }
-
-    /// The same for rows of COPY: `line` tells where in the data the row at a position comes from.
-    pub async fn prepare_lines(
+    /// Inserts rows and counts them in `done`; the first that is there already is 23505.
+    pub async fn insert<R: AsRef<NewRow> + Sync>(
         &self,
-        rows: Vec<Vec<Datum>>,
-        line: impl Fn(usize) -> u64,
-        env: &WriteEnv<'_>,
-    ) -> SqlResult<Vec<NewRow>> {
-        let mut ids = Vec::new();
-        if self.table.has_hidden_row_id() {
-            let timestamps = env.client.unique_timestamps(rows.len()).await?;
-            ids = timestamps.into_iter().map(|timestamp| row_id(env.client, timestamp)).collect::<SqlResult<_>>()?;
-        }
-        let ids = ids.into_iter().map(Some).chain(std::iter::repeat(None));
-        let mut prepared = Vec::with_capacity(rows.len());
-        for (row, id) in rows.into_iter().zip(ids) {
-            yield_point().await?;
-            let line = line(prepared.len());
-            prepared.push(NewRow { line, ..self.new_row(row, id, env).map_err(|error| at_line(error, line))? });
-        }
-        Ok(prepared)
-    }
-
-    fn new_row(&self, row: Vec<Datum>, id: Option<i64>, env: &WriteEnv<'_>) -> SqlResult<NewRow> {
-        self.check(&row, &env.context)?;
-        let key = Bytes::from(key::primary_key(&self.table, &row, id)?);
-        let entries = self.entries(&row, &key, &env.context)?;
-        Ok(NewRow { row, key, entries, line: 0, writer: env.context.session.writer()? })
-    }
-
-    /// Inserts rows; the first that is there already is 23505.
-    pub async fn insert(&self, rows: &[NewRow], env: &mut WriteEnv<'_>) -> SqlResult<()> {
-        let keys: Vec<Bytes> = rows.iter().flat_map(|new| self.unique_keys(new)).map(|(_, key)| key.clone()).collect();
+        rows: &[R],
+        done: &mut usize,
+        env: &mut WriteEnv<'_>,
+    ) -> SqlResult<()> {
+        let keys: Vec<Bytes> =
+            rows.iter().flat_map(|new| self.unique_keys(new.as_ref())).map(|(_, key)| key.clone()).collect();
         if keys.is_empty() {
-            self.lock_shared(rows.first(), env).await?;
+            self.lock_shared(rows.first().map(R::as_ref), env).await?;
         }
         let mut claims = Claims::new(&keys);
         let mut seen = AHashSet::with_capacity(if rows.len() == 1 { 0 } else { keys.len() });
         for new in rows {
             yield_point().await?;
-            let mut waiting = Vec::new();
+            let (new, mut waiting) = (new.as_ref(), Vec::new());
             for (index, key) in self.unique_keys(new) {
                 let is_taken = !claims.next_is_free(env).await? && Box::pin(is_taken(index, key, env)).await?;
                 if !is_taken && (rows.len() == 1 || seen.insert(key)) {
                     continue;
                 }
                 if !self.may_wait(index) {
-                    return Err(at_line(self.duplicate(index, &new.row, &env.context), new.line));
+                    return Err(self.duplicate(index, &new.row, &env.context));
                 }
                 waiting.push(index);
             }
             self.put_new(new, &waiting, env)?;
             if self.has_exclusions() {
-                self.check_exclusions((&new.key, &new.row), None, env)
-                    .await
-                    .map_err(|error| at_line(error, new.line))?;
+                self.check_exclusions((&new.key, &new.row), None, env).await?;
             }
+            *done += 1;
         }
-        rows.iter().try_for_each(|new| self.check_shown(&new.row, &env.context))
+        Ok(())
     }
 
     /// Positions of the columns to which a foreign key could refer.
@@ -238,30 +162,35 @@ impl TableWriter {
         self.key_columns.iter().any(|at| !is_unchanged(&old[*at], &new[*at]))
     }
 
-    /// Replaces rows that are locked. Those that change a value to which a foreign key could refer are locked against its checks.
-    pub async fn update(&self, changes: &[RowChange], env: &mut WriteEnv<'_>) -> SqlResult<()> {
-        let changes_key = |change: &&RowChange| self.changes_key(&change.old, &change.new);
-        let mut keys: Vec<Bytes> = changes.iter().filter(changes_key).map(|change| change.key.clone()).collect();
+    /// Replaces rows that are locked, and counts them in `done`. Those that change a value to which a foreign key could refer are locked
+    /// against its checks.
+    pub async fn update(&self, changes: &[RowChange<'_>], done: &mut usize, env: &mut WriteEnv<'_>) -> SqlResult<()> {
+        let mut keys: Vec<Bytes> = changes
+            .iter()
+            .filter(|change| self.changes_key(change.old, change.new))
+            .map(|change| change.key.clone())
+            .collect();
         keys.retain(|key| !env.txn.holds_row(key, proto::kv::LockMode::Update));
         if !keys.is_empty() {
             Box::pin(env.lock(&keys, proto::kv::LockMode::Update)).await?;
         }
-        let pointing = Pointers::candidates(env.txn, changes.iter().map(|change| &change.key));
+        let pointing = Pointers::candidates(env.txn, changes.iter().map(|change| change.key));
         let pointers = Pointers::read(env.txn, pointing).await?;
         for change in changes {
             yield_point().await?;
             if let Some(recorder) = &self.recorder {
                 recorder.update(change, env).await?;
             }
-            self.update_one(change, pointers.of(&change.key), env).await?;
+            self.update_one(change, pointers.of(change.key), env).await?;
+            *done += 1;
         }
         self.count(RelationUse::Updated, changes.len(), &env.context);
         Ok(())
     }
 
-    async fn update_one(&self, change: &RowChange, pointers: &[Pointer], env: &mut WriteEnv<'_>) -> SqlResult<()> {
-        let new_key = self.key_after(&change.key, &change.new)?;
-        let moved = new_key != change.key;
+    async fn update_one(&self, change: &RowChange<'_>, pointers: &[Pointer], env: &mut WriteEnv<'_>) -> SqlResult<()> {
+        let new_key = self.key_after(change.key, change.new)?;
+        let moved = new_key != *change.key;
         let (old_entries, new_entries) = self.entries_of_change(change, &new_key, &env.context)?;
         let fresh = lacking(&new_entries, if moved { &[] } else { &old_entries });
         let mut claimed: Vec<(IndexId, Bytes)> = Vec::new();
@@ -276,13 +205,13 @@ impl TableWriter {
                 continue;
             }
             if !self.may_wait(index) {
-                return Err(self.duplicate(index, &change.new, &env.context));
+                return Err(self.duplicate(index, change.new, &env.context));
             }
             waiting.push(index);
         }
         let value = replace_values(&self.table, (change, &new_key), pointers, env)?;
         for entry in lacking(&old_entries, if moved { &[] } else { &new_entries }) {
-            let waited = self.remove_entry(entry, &change.key, env).await?;
+            let waited = self.remove_entry(entry, change.key, env).await?;
             if waited && new_entries.iter().any(|new| new.key == entry.key) {
                 waiting.push(entry.index);
             }
@@ -292,7 +221,7 @@ impl TableWriter {
             if env.txn.is_large() || env.txn.has_buffered_deletion(&new_key) {
                 forward(env.txn, &new_key, Fate::Replaced);
             }
-            forward(env.txn, &change.key, Fate::Moved(&new_key));
+            forward(env.txn, change.key, Fate::Moved(&new_key));
             env.txn.delete(change.key.clone());
         }
         env.txn.put(new_key.clone(), value);
@@ -301,7 +230,7 @@ impl TableWriter {
         }
         if self.has_exclusions() {
             // Under a new key it is a new row to concurrent checks, and to those that wait.
-            self.check_exclusions((&new_key, &change.new), (!moved).then_some(&change.old), env).await?;
+            self.check_exclusions((&new_key, change.new), (!moved).then_some(change.old), env).await?;
         }
         Ok(())
     }
@@ -318,10 +247,10 @@ impl TableWriter {
     }
 
     /// Removes rows whose keys are locked.
-    pub async fn delete(&self, rows: &[(Bytes, Vec<Datum>)], env: &mut WriteEnv<'_>) -> SqlResult<()> {
-        let pointing = Pointers::candidates(env.txn, rows.iter().map(|(key, _)| key));
+    pub async fn delete(&self, rows: &[(&Bytes, &[Datum])], env: &mut WriteEnv<'_>) -> SqlResult<()> {
+        let pointing = Pointers::candidates(env.txn, rows.iter().map(|(key, _)| *key));
         let pointers = Pointers::read(env.txn, pointing).await?;
-        for (key, old) in rows {
+        for &(key, old) in rows {
             yield_point().await?;
             if let Some(recorder) = &self.recorder {
                 recorder.delete(key, old, env).await?;
@@ -344,12 +273,6 @@ impl TableWriter {
     /// Records a new row for the change feed. Its statement does that, for the same reason.
     pub fn record_inserted(&self, new: &NewRow, txn: &mut kv::Txn, eval: &functions::EvalContext) -> SqlResult<()> {
         self.recorder.as_ref().map_or(Ok(()), |recorder| recorder.insert(txn, eval, &new.key, &new.row))
-    }
-
-    /// Counts and records new rows that were written together.
-    pub fn note_inserted(&self, rows: &[NewRow], env: &mut WriteEnv<'_>) -> SqlResult<()> {
-        self.count_inserted(rows.len(), &env.context);
-        rows.iter().try_for_each(|new| self.record_inserted(new, env.txn, env.context.session))
     }
 
     fn count(&self, what: RelationUse, rows: usize, context: &eval::Context<'_>) {
@@ -375,18 +298,18 @@ impl TableWriter {
     /// A row's entries before and after a change, without those of costly indexes that it leaves as they are.
     fn entries_of_change(
         &self,
-        change: &RowChange,
+        change: &RowChange<'_>,
         new_key: &Bytes,
         context: &eval::Context<'_>,
     ) -> SqlResult<(Vec<Entry>, Vec<Entry>)> {
         let stays = |at: &usize| is_unchanged(&change.old[*at], &change.new[*at]);
         let (mut old, mut new) = (Vec::with_capacity(self.indexes.len()), Vec::with_capacity(self.indexes.len()));
         for (index, inputs) in self.indexes.iter().zip(&self.costly_inputs) {
-            if *new_key == change.key && inputs.as_ref().is_some_and(|inputs| inputs.iter().all(stays)) {
+            if new_key == change.key && inputs.as_ref().is_some_and(|inputs| inputs.iter().all(stays)) {
                 continue;
             }
-            index.add_entries(&self.table, (change.old.as_slice(), &change.key[..]), context, &mut old)?;
-            index.add_entries(&self.table, (change.new.as_slice(), &new_key[..]), context, &mut new)?;
+            index.add_entries(&self.table, (change.old, &change.key[..]), context, &mut old)?;
+            index.add_entries(&self.table, (change.new, &new_key[..]), context, &mut new)?;
         }
         Ok((old, new))
     }
@@ -399,9 +322,9 @@ impl TableWriter {
     }
 
     /// Takes the lock that [`Self::insert`] takes for rows without a unique key.
-    pub async fn share_if_keyless(&self, rows: &[NewRow], env: &mut WriteEnv<'_>) -> SqlResult<()> {
-        if rows.iter().all(|new| self.unique_keys(new).next().is_none()) {
-            self.lock_shared(rows.first(), env).await?;
+    pub async fn share_if_keyless<R: AsRef<NewRow> + Sync>(&self, rows: &[R], env: &mut WriteEnv<'_>) -> SqlResult<()> {
+        if rows.iter().all(|new| self.unique_keys(new.as_ref()).next().is_none()) {
+            self.lock_shared(rows.first().map(R::as_ref), env).await?;
         }
         Ok(())
     }
@@ -441,23 +364,33 @@ impl TableWriter {
         StoredRow::new(client, &new.key, row::encode_row(&self.table, &new.row, new.writer)?.into(), &[])
     }
 
-    /// Everything that new rows are stored as, for [`kv::Txn::pipeline_insert`].
-    pub fn new_keys(&self, rows: &[NewRow], client: &kv::Client) -> SqlResult<Vec<kv::NewKey>> {
-        let mut keys = Vec::with_capacity(rows.len() * (1 + self.indexes.len()));
-        for new in rows {
+    /// Adds everything that new rows are stored as, for [`kv::Txn::pipeline_insert`].
+    pub fn add_new_keys<R: AsRef<NewRow>>(
+        &self,
+        rows: &[R],
+        client: &kv::Client,
+        keys: &mut Vec<kv::NewKey>,
+    ) -> SqlResult<()> {
+        keys.reserve(rows.len() * (1 + self.indexes.len()));
+        for new in rows.iter().map(R::as_ref) {
             let entry =
                 |entry: &Entry| kv::NewKey { key: entry.key.clone(), value: new.key.clone(), guarded: !entry.unique };
             keys.extend(new.entries.iter().map(entry));
-            let value = self.stored(new, client)?.add_values(&mut keys);
+            let value = self.stored(new, client)?.add_values(keys);
             keys.push(kv::NewKey { key: new.key.clone(), value, guarded: self.table.has_hidden_row_id() });
         }
-        Ok(keys)
+        Ok(())
     }
 }
 
 /// A row id for a table without a primary key.
 pub async fn new_row_id(client: &kv::Client) -> SqlResult<i64> {
     row_id(client, client.unique_timestamps(1).await?[0])
+}
+
+/// Several of them, ascending.
+pub async fn new_row_ids(client: &kv::Client, count: usize) -> SqlResult<Vec<i64>> {
+    client.unique_timestamps(count).await?.into_iter().map(|timestamp| row_id(client, timestamp)).collect()
 }
 
 /// A timestamp of the cluster, which is unique, behind four bits of the node. So each of 16 nodes appends at a place of its own, and a

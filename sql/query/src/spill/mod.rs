@@ -30,6 +30,7 @@ const BATCH_BYTES_MAX: usize = 2 << 20;
 pub struct SpillQueue<T> {
     head: VecDeque<T>,
     head_bytes: usize,
+    head_bytes_max: usize,
     spilled: Option<Box<Spilled>>,
     /// Of all items, wherever they are.
     count: usize,
@@ -46,7 +47,14 @@ struct Spilled {
 
 impl<T> Default for SpillQueue<T> {
     fn default() -> Self {
-        Self { head: VecDeque::new(), head_bytes: 0, spilled: None, count: 0, bytes: 0 }
+        Self::spilling_from(HEAD_BYTES_MAX)
+    }
+}
+
+impl<T> SpillQueue<T> {
+    /// One that spills once its items take so many bytes.
+    pub fn spilling_from(head_bytes_max: usize) -> Self {
+        Self { head: VecDeque::new(), head_bytes: 0, head_bytes_max, spilled: None, count: 0, bytes: 0 }
     }
 }
 
@@ -67,7 +75,7 @@ impl<T: Spill> SpillQueue<T> {
         (self.count, self.bytes) = (self.count + 1, self.bytes + bytes);
         let spilled = match &mut self.spilled {
             Some(spilled) => spilled,
-            None if self.head_bytes < HEAD_BYTES_MAX => {
+            None if self.head_bytes < self.head_bytes_max => {
                 self.head_bytes += bytes;
                 self.head.push_back(item);
                 return Ok(());

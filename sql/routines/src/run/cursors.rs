@@ -108,7 +108,7 @@ impl Run {
         let declaring = Plan {
             footprint: executable::Footprint::default(),
             audited: None,
-            change: Default::default(),
+            locking: Default::default(),
             statement: Statement::DeclareCursor(Box::new(declare)),
             work: Work::Statement,
             fields: None,

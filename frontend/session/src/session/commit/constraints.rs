@@ -1,6 +1,7 @@
-//! SET CONSTRAINTS, and the checks that wait for the end of the transaction.
+//! SET CONSTRAINTS, and what waits for the end of the transaction.
 
 use catalog::{Catalog, Deferrable, Descriptor, TableDescriptor};
+use dml::At;
 use functions::EvalContext;
 use results::CommandTag;
 use sql_error::{Notice, SqlError, SqlResult, SqlState};
@@ -9,14 +10,6 @@ use types::Oid;
 use crate::session::{Block, Session, prepare::planning::in_failed_block};
 
 impl Session {
-    /// Fires the deferred triggers: all, or those that may wait no longer.
-    pub(crate) async fn fire_waiting(&mut self, all: bool) -> SqlResult<()> {
-        if self.state.txn.as_ref().is_none_or(|txn| txn.waiting_triggers.is_empty()) {
-            return Ok(());
-        }
-        triggers::steps::fire_waiting(self, all).await
-    }
-
     /// SET CONSTRAINTS. Checks that waited until now are made at once when they may wait no more.
     #[boxed::future]
     pub(crate) async fn set_constraints(
@@ -50,25 +43,27 @@ impl Session {
                 Some(found.collect::<SqlResult<Vec<_>>>()?.concat())
             }
         };
-        self.state.transaction().deferral.set_mode(constraints.as_deref(), deferred);
+        self.state.transaction().dml.deferred.set_mode(constraints.as_deref(), deferred);
         if !deferred {
-            self.fire_waiting(false).await?;
-            self.check_deferred(false).await?;
+            self.fire_deferred(false).await?;
         }
         Ok(CommandTag::Named("SET CONSTRAINTS"))
     }
 
-    /// Makes the checks that wait for the end of the transaction: all, or those that may wait no longer.
-    pub(crate) async fn check_deferred(&mut self, all: bool) -> SqlResult<()> {
-        let Some(txn) = &mut self.state.txn else { return Ok(()) };
-        let has_savepoints = txn.has_savepoints();
-        let checks = txn.deferral.take(all, has_savepoints);
-        if checks.is_empty() {
-            return Ok(());
+    /// Fires the events of deferred constraints and triggers: all, or those that may wait no longer.
+    pub(crate) async fn fire_deferred(&mut self, all: bool) -> SqlResult<()> {
+        while let Some(due) = self.state.txn.as_mut().and_then(|txn| txn.dml.deferred.take_due(all)) {
+            let snapshot = Box::pin(self.state.snapshot()).await?;
+            let (eval, _) = self.state.environment(&snapshot);
+            due.fire(self, At { snapshot: &snapshot, eval: &eval, params: &[] }).await?;
         }
-        let snapshot = self.state.snapshot().await?;
-        let (eval, _) = self.state.environment(&snapshot);
-        Box::pin(self.dml_over(&snapshot.catalog, &eval, &[]).check_waiting(checks)).await
+        // The statement that has called a routine may yet be undone.
+        if let Some(txn) =
+            self.state.txn.as_mut().filter(|txn| !all && !txn.has_savepoints() && !self.routines.is_inside())
+        {
+            txn.dml.deferred.forget_fired();
+        }
+        Ok(())
     }
 }
 

@@ -159,8 +159,7 @@ impl Session {
         if !self.inserts.is_empty() {
             DeferredInserts::of(self).write().await?;
         }
-        self.fire_waiting(true).await?;
-        self.check_deferred(true).await?;
+        self.fire_deferred(true).await?;
         if !self.cursors.is_empty() {
             self.keep_held_cursors().await?;
         }
@@ -279,8 +278,6 @@ impl Session {
         (self.frozen, self.shown_catalog) = (None, None);
         self.routines.reset();
         self.inserts.forget_routines();
-        self.trigger_state.after = None;
-        self.trigger_state.changing.clear();
     }
 
     /// A failed block keeps its transaction only while there is a savepoint to go back to. Nothing since the newest one can

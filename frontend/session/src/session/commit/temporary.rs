@@ -32,6 +32,10 @@ impl Temporary {
         if self.on_commit.is_empty() {
             return;
         }
+        dml::parts_of(statement).into_iter().for_each(|part| self.touch_target(part));
+    }
+
+    fn touch_target(&mut self, statement: &Statement) {
         let (table, members) = match statement {
             Statement::Insert(insert) => (insert.table.oid, &insert.members),
             Statement::Update(update) => (update.target.table.oid, &update.target.members),

@@ -5,13 +5,12 @@ use std::sync::Arc;
 use access::rows::OwnStorage;
 use bytes::Bytes;
 use catalog_store::{PrivateCatalog, sequence::OwnSequence};
-use dml::{Deferral, DeferralMark};
+use dml::{ChangeMark, ChangeState};
 use notifications::SaidMark;
 use plan::{IsolationLevel, TransactionMode};
 use proto::Timestamp;
 use settings::Mark;
 use sql_error::{SqlError, SqlResult, SqlState};
-use triggers::{WaitingMark, WaitingTriggers};
 use types::Oid;
 
 use crate::{
@@ -92,10 +91,8 @@ pub(crate) struct Transaction {
     pub(crate) exported: Vec<kv::SnapshotPin>,
     /// Tables whose rows are all its own.
     pub(crate) own_storage: OwnStorage,
-    /// Checks of deferrable constraints.
-    pub(crate) deferral: Deferral,
-    /// Triggers that wait for its end.
-    pub(crate) waiting_triggers: WaitingTriggers,
+    /// Deferred constraints and triggers, and what its running changes of data keep track of.
+    pub(crate) dml: ChangeState,
     /// Large objects that are open.
     pub(crate) descriptors: Descriptors,
     savepoints: Vec<Savepoint>,
@@ -111,8 +108,7 @@ struct Savepoint {
     kv: kv::Savepoint,
     settings: Mark,
     changes: Option<Arc<catalog_store::Snapshot>>,
-    deferral: DeferralMark,
-    waiting_triggers: WaitingMark,
+    dml: ChangeMark,
     host: HostMark,
 }
 
@@ -129,7 +125,7 @@ pub(crate) struct HostMark {
 impl Transaction {
     pub(crate) fn begin(engine: &Engine, mode: Mode, started: i64) -> Self {
         let kv = engine.client().begin(mode.options());
-        let (changes, past, own_storage, deferral, waiting_triggers, descriptors, savepoints) = Default::default();
+        let (changes, past, own_storage, dml, descriptors, savepoints) = Default::default();
         Self {
             kv,
             mode,
@@ -142,8 +138,7 @@ impl Transaction {
             for_snapshot: None,
             exported: Vec::new(),
             own_storage,
-            deferral,
-            waiting_triggers,
+            dml,
             descriptors,
             savepoints,
             savepoints_seen: 0,
@@ -152,8 +147,8 @@ impl Transaction {
 
     /// The parts that DDL works on.
     pub(crate) fn for_ddl<'t>(&'t mut self, private: &'t PrivateCatalog) -> ddl::Txn<'t> {
-        let Self { kv, changes, own_storage, deferral, waiting_triggers, .. } = self;
-        let has_waiting = Arc::new(|table| deferral.concerns(table) || waiting_triggers.concerns(table));
+        let Self { kv, changes, own_storage, dml, .. } = self;
+        let has_waiting = Arc::new(|table| dml.deferred.concerns(table));
         ddl::Txn { kv, changes, private, own_storage, has_waiting }
     }
 
@@ -198,21 +193,10 @@ impl Transaction {
     /// SAVEPOINT. A name may be used again; the newest one counts.
     pub(crate) fn savepoint(&mut self, name: String, settings: Mark, host: HostMark) {
         let kv = self.kv.savepoint();
-        let (changes, deferral, waiting_triggers) =
-            (self.changes.clone(), self.deferral.mark(), self.waiting_triggers.mark());
+        let (changes, dml) = (self.changes.clone(), self.dml.mark());
         self.savepoints_seen += 1;
         let number = self.savepoints_seen;
-        self.savepoints.push(Savepoint {
-            name,
-            number,
-            mode: self.mode,
-            kv,
-            settings,
-            changes,
-            deferral,
-            waiting_triggers,
-            host,
-        });
+        self.savepoints.push(Savepoint { name, number, mode: self.mode, kv, settings, changes, dml, host });
     }
 
     /// How many savepoints are open.
@@ -243,8 +227,7 @@ impl Transaction {
         let savepoint = &self.savepoints[at];
         self.kv.rollback_to(savepoint.kv);
         self.changes.clone_from(&savepoint.changes);
-        self.deferral.rollback_to(savepoint.deferral.clone());
-        self.waiting_triggers.rollback_to(savepoint.waiting_triggers);
+        self.dml.rollback_to(&savepoint.dml);
         self.descriptors.rollback_to(savepoint.number);
         Ok((savepoint.settings, savepoint.number, savepoint.host.clone()))
     }

@@ -31,10 +31,12 @@ pub(super) struct CopyParser {
 }
 
 impl CopyParser {
-    pub(super) fn new(reader: Reader, types: &[SqlType]) -> Self {
+    /// It may not read ahead where a trigger may create what the next row names.
+    pub(super) fn new(reader: Reader, types: &[SqlType], may_read_ahead: bool) -> Self {
         let processors = Handle::current().metrics().num_workers();
         // A user's type may hold a domain, whose checks run as a part of the statement.
-        let is_parallel = processors > 1 && !types.iter().any(|sql_type| sql_type.declared().is_user_defined());
+        let is_parallel =
+            may_read_ahead && processors > 1 && !types.iter().any(|sql_type| sql_type.declared().is_user_defined());
         let parts_max = if is_parallel { PARTS_MAX.min(PARTS_PER_PROCESSOR * processors) } else { 0 };
         Self { reader, ready: Vec::new().into_iter(), parts: VecDeque::new(), parts_max }
     }

@@ -5,17 +5,16 @@ use std::{sync::Arc, time::Instant};
 use access::CancelHandle;
 use bytes::{Bytes, BytesMut};
 use catalog::TableDescriptor;
-use copy::{Column, CopyFormat, Reader, Writer, at_lines, in_table};
-use dml::{InsertPlan, Inserter, Written};
+use copy::{Column, CopyFormat, Reader, Writer, in_table};
+use dml::{At, Loader};
 use executable::Plan;
 use functions::EvalContext;
 use futures::future::BoxFuture;
 use pg_catalog::statement_counts::Run;
-use plan::{CopyFrom, CopyTo, Field, Statement, walk::needs_session};
+use plan::{CopyFrom, CopyTo, Field, Statement};
 use results::{CommandTag, RowBatch, RowStream, copy_writer::write_rows};
 use sql_error::{Notice, Severity, SqlError, SqlResult, SqlState};
-use triggers::{At, Inserting, Triggered};
-use types::{Datum, datetime::Now};
+use types::Datum;
 
 use crate::session::{
     Outcome, Session, SessionState,
@@ -39,18 +38,13 @@ pub struct CopyIn {
     eval: EvalContext,
     parser: CopyParser,
     /// `None` once it has failed.
-    taker: Option<Taker>,
+    loader: Option<Loader>,
+    /// Its first batch is yet to fill, and is staged if it does.
+    may_stage: bool,
     staged: Option<Staged>,
     run: Option<Run>,
     /// Why no row can be taken. Clients send theirs as soon as a COPY begins, so it has to begin.
     refused: Option<SqlError>,
-}
-
-/// Takes the rows of a COPY.
-enum Taker {
-    Plain(Inserter),
-    /// With triggers, and the line of the first row that is not written yet.
-    Triggered(Inserting, u64),
 }
 
 impl CopyIn {
@@ -102,36 +96,24 @@ impl CopyIn {
     pub(crate) fn end<'s>(&'s mut self, session: &'s mut Session) -> BoxFuture<'s, SqlResult<CommandTag>> {
         Box::pin(async move {
             self.take(session, &[], true).await?;
-            let written = self.write_last_rows(session).await.map_err(|error| self.placed(error))?;
+            let at = At { snapshot: &self.plan.snapshot, eval: &self.eval, params: &[] };
+            let (Some(loader), Statement::CopyFrom(copy)) = (self.loader.take(), &self.plan.statement) else {
+                return Err(SqlError::internal("the end of a copy that has failed"));
+            };
+            let count = loader.finish(session, at, Ok(())).await.map_err(|error| self.placed(error))?.count;
             if let Some(staged) = self.staged.take() {
-                session.end_staging(staged, &self.plan, &self.eval).await?;
+                session.end_staging(staged, &copy.insert, at).await?;
             }
             for message in self.parser.reader.remarks() {
                 let severity = if message.state() == SqlState::Warning { Severity::Warning } else { Severity::Notice };
                 session.notices.push(Notice { severity, message });
             }
-            let count = written.count;
-            session.state.written(&self.plan, written, CommandTag::Copy).await?;
+            session.state.check_tables(&self.plan).await?;
             if std::mem::take(&mut session.copy_commits) {
                 session.commit_transaction().await?;
             }
             Ok(CommandTag::Copy(count))
         })
-    }
-
-    async fn write_last_rows(&mut self, session: &mut Session) -> SqlResult<Written> {
-        match self.taker.take() {
-            None => Err(SqlError::internal("the end of a copy that has failed")),
-            Some(Taker::Plain(inserter)) => session.dml(&self.plan, &self.eval, &[]).finish_insert(inserter).await,
-            Some(Taker::Triggered(inserting, first)) => {
-                let at = At { snapshot: &self.plan.snapshot, eval: &self.eval, params: &[] };
-                let first = if inserting.has_unwritten() { first } else { 0 };
-                let written = triggers::steps::end_insert(session, inserting, at).await;
-                let written = written.map_err(|error| at_lines(error, first, self.parser.reader.line()))?;
-                triggers::steps::end_events(session, true, at).await?;
-                Ok(written)
-            }
-        }
     }
 
     /// The client gave up (CopyFail). The error to answer is 57014.
@@ -149,52 +131,38 @@ impl CopyIn {
         last: bool,
     ) -> BoxFuture<'s, SqlResult<()>> {
         Box::pin(async move {
-            if let Some(error) = self.refused.take() {
-                self.taker = None;
-                return Err(error);
+            // Where a row fails, so does the copy.
+            let mut loader = self.loader.take().ok_or_else(|| SqlError::internal("data for a copy that has failed"))?;
+            let taken = self.take_rows(session, &mut loader, (data, last)).await;
+            if taken.is_ok() {
+                self.loader = Some(loader);
+                return Ok(());
             }
-            self.take_rows(session, data, last).await.map_err(|error| self.placed(error))
+            let at = At { snapshot: &self.plan.snapshot, eval: &self.eval, params: &[] };
+            loader.finish(session, at, taken).await.map(drop).map_err(|error| self.placed(error))
         })
     }
 
-    async fn take_rows(&mut self, session: &mut Session, data: &[u8], last: bool) -> SqlResult<()> {
-        // Where a row fails, so does the copy.
-        let mut taker = self.taker.take();
-        let Self { parser, plan, eval, staged, .. } = self;
-        parser.reader.feed(data)?;
+    async fn take_rows(
+        &mut self,
+        session: &mut Session,
+        loader: &mut Loader,
+        (data, last): (&[u8], bool),
+    ) -> SqlResult<()> {
+        self.refused.take().map_or(Ok(()), Err)?;
+        let at = At { snapshot: &self.plan.snapshot, eval: &self.eval, params: &[] };
+        self.parser.reader.feed(data)?;
         if last {
-            parser.reader.finish();
+            self.parser.reader.finish();
         }
-        match &mut taker {
-            Some(Taker::Plain(inserter)) => {
-                let mut dml = session.dml(plan, eval, &[]);
-                while let Some((line, row)) = parser.next_row(eval).await? {
-                    inserter.push_line(row, line, &mut dml).await?;
-                    if inserter.holds_full_batch() {
-                        *staged = Box::pin(session.stage(inserter, eval)).await?;
-                        dml = session.dml(plan, eval, &[]);
-                        inserter.flush(&mut dml).await?;
-                    }
+        while let Some((line, row)) = self.parser.next_row(at.eval).await? {
+            if loader.add(session, at, row, line) {
+                if std::mem::take(&mut self.may_stage) {
+                    self.staged = Box::pin(session.stage(loader, at.eval)).await?;
                 }
+                loader.flush(session, at).await?;
             }
-            Some(Taker::Triggered(inserting, first)) => {
-                // Not ahead: a trigger may create what the next row names.
-                let (reader, now) = (&mut parser.reader, Now(eval.transaction_time));
-                while let Some(row) = reader.next_row(&eval.format, now)? {
-                    let (at, line) = (At { snapshot: &plan.snapshot, eval, params: &[] }, reader.line());
-                    if !inserting.has_unwritten() {
-                        *first = line;
-                    }
-                    let taken = triggers::steps::take_row(session, inserting, row, at).await;
-                    // Rows that are still unwritten cannot have caused the error.
-                    taken.map_err(|error| {
-                        at_lines(error, if inserting.has_unwritten() { line } else { *first }, line)
-                    })?;
-                }
-            }
-            None => return Err(SqlError::internal("data for a copy that has failed")),
         }
-        self.taker = taker;
         Ok(())
     }
 
@@ -302,31 +270,26 @@ impl Session {
         }
         self.state.pin_written_tables(plan).await?;
         let refused = if copy.options.freeze { self.state.check_new_storage(&copy.insert.table).err() } else { None };
-        let insert = InsertPlan::new(&copy.insert, &plan.snapshot.catalog, eval)?.of_rows(copy.condition.clone());
-        let insert = Arc::new(insert);
         let table = &copy.insert.table;
-        let names = insert.columns().iter().map(|at| table.columns[*at].name.clone());
+        let names = copy.insert.columns.iter().map(|at| table.columns[*at].name.clone());
         let read = names.zip(copy.types.iter().copied()).map(|(name, sql_type)| Column { name, sql_type }).collect();
         let columns = copy.types.len();
-        let asks = copy.condition.as_ref().is_some_and(needs_session);
-        let taker = match Triggered::of_insert(&copy.insert, asks, &plan.snapshot.catalog, eval)? {
-            None if self.may_stage(plan, &insert) => Taker::Plain(Inserter::holding(insert)),
-            None => Taker::Plain(Inserter::new(insert)),
-            Some(triggered) => {
-                let triggered = triggered.with_plan(insert);
-                triggers::steps::begin_events(self);
-                let at = At { snapshot: &plan.snapshot, eval, params: &[] };
-                Taker::Triggered(triggers::steps::begin_insert(self, &triggered, at).await?, 0)
-            }
-        };
+        let at = At { snapshot: &plan.snapshot, eval, params: &[] };
+        let mut loader = Loader::begin(self, &copy.insert, copy.condition.as_ref(), at).await?;
+        let may_stage = self.may_stage(plan, &loader);
+        if may_stage {
+            loader.expect_many();
+        }
+        let reader = Reader::new(copy.options.clone(), read, eval.format.encoding);
         let taking = Box::new(CopyIn {
             columns,
             binary: copy.options.format == CopyFormat::Binary,
             plan: plan.clone(),
             table: table.name.clone(),
             eval: eval.clone(),
-            parser: CopyParser::new(Reader::new(copy.options.clone(), read, eval.format.encoding), &copy.types),
-            taker: Some(taker),
+            parser: CopyParser::new(reader, &copy.types, !loader.is_row_by_row()),
+            loader: Some(loader),
+            may_stage,
             staged: None,
             run: None,
             refused,

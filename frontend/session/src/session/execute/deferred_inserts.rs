@@ -10,26 +10,26 @@
 use std::sync::Arc;
 
 use access::clock::micros_now;
-use dml::{DeferredInsert, InsertPlan, Prefetcher, Written};
+use dml::{At, ChangePlan, DeferredInsert, Host, Prefetcher, Written};
 use executable::{Plan, Work};
 use functions::EvalContext;
 use futures::future::BoxFuture;
 use kv::Lookahead;
 use results::Executed;
 use routines::ErrorContext;
-use sql_error::{SqlError, SqlResult, SqlState};
+use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
 use crate::session::{
     Block, Columns, Prepared, Session,
     execute::{
         dispatch::REPLANS_MAX,
-        statement_retry::{is_stale, stale},
+        statement_retry::{is_stale, stale, violates_reference},
     },
 };
 
 /// Rows and bytes from which on no further statement is deferred.
-const ROWS_MAX: u64 = 1024;
+const ROWS_MAX: usize = 1024;
 const BYTES_MAX: usize = 1 << 20;
 
 /// Who hears of a statement's failure.
@@ -50,7 +50,7 @@ struct Queued {
 #[derive(Default)]
 pub(crate) struct InsertQueue {
     statements: Vec<Queued>,
-    rows: u64,
+    rows: usize,
     bytes: usize,
     /// Of the statement about to run, if it may be deferred.
     offer: Option<Origin>,
@@ -108,9 +108,9 @@ impl InsertQueue {
 }
 
 /// An audited statement's line has its outcome.
-fn deferrable(plan: &Plan) -> Option<&InsertPlan> {
+fn deferrable(plan: &Plan) -> Option<&Arc<ChangePlan>> {
     match &plan.work {
-        Work::Insert(insert) if insert.is_deferrable && plan.audited.is_none() => Some(insert),
+        Work::Change(insert) if insert.is_deferrable() && plan.audited.is_none() => Some(insert),
         _ => None,
     }
 }
@@ -198,18 +198,23 @@ impl<'s> DeferredInserts<'s> {
     #[boxed::future]
     pub(crate) async fn defer(
         &mut self,
-        (plan, insert): (&Arc<Plan>, &InsertPlan),
+        (plan, insert): (&Arc<Plan>, &Arc<ChangePlan>),
         eval: EvalContext,
         params: &[Datum],
     ) -> SqlResult<Written> {
-        let (insert, written) = DeferredInsert::new(&mut self.0.dml(plan, &eval, params), insert).await?;
-        self.0.state.check_tables(plan).await?;
+        let (insert, written) =
+            DeferredInsert::new(self.0, insert, At { snapshot: &plan.snapshot, eval: &eval, params }).await;
+        if written.is_ok() {
+            self.0.state.check_tables(plan).await?;
+        } else if insert.rows() == 0 {
+            return written;
+        }
         let queue = &mut self.0.inserts;
         let origin = queue.offer.take().ok_or_else(|| SqlError::internal("a statement was deferred unasked"))?;
         debug_assert!(queue.is_empty() || queue.is_of_client() == matches!(origin, Origin::Client(..)));
-        (queue.rows, queue.bytes) = (queue.rows + written.count, queue.bytes + insert.bytes());
+        (queue.rows, queue.bytes) = (queue.rows + insert.rows(), queue.bytes + insert.bytes());
         queue.statements.push(Queued { insert, plan: Arc::clone(plan), eval, origin });
-        Ok(written)
+        written
     }
 
     /// The routines that have deferred them are over. `None` if there is nothing to write or to report.
@@ -232,8 +237,8 @@ impl<'s> DeferredInserts<'s> {
             let written = match self.0.inserts.is_of_client() {
                 true => self.write_replanning().await,
                 false => {
-                    let statements = self.0.inserts.take();
-                    self.write_all(&statements).await
+                    let mut statements = self.0.inserts.take();
+                    self.write_all(&mut statements).await
                 }
             };
             written.inspect_err(|error| self.0.inserts.failure = Some(error.clone()))
@@ -245,7 +250,7 @@ impl<'s> DeferredInserts<'s> {
         let (mut statements, mut attempts) = (self.0.inserts.take(), 0);
         loop {
             let mark = self.0.state.mark_statement(&statements[0].plan, false).filter(|_| attempts < REPLANS_MAX);
-            let written = self.write_all(&statements).await;
+            let written = self.write_all(&mut statements).await;
             if let (Err(error), Some(mark)) = (&written, mark)
                 && is_stale(error)
                 && self.0.undo_statement(mark).await
@@ -266,21 +271,24 @@ impl<'s> DeferredInserts<'s> {
         let Origin::Client(_, prepared) = &statement.origin else { return Err(stale()) };
         statement.plan = self.0.current_plan(prepared, Columns::WithRows).await?;
         let insert = deferrable(&statement.plan).filter(|insert| statement.insert.fits(insert)).ok_or_else(stale)?;
-        statement.insert.replan(&mut self.0.dml(&statement.plan, &statement.eval, &[]), insert).await
+        statement.insert.replan(self.0, insert, at(&statement.plan, &statement.eval)).await
     }
 
-    async fn write_all(&mut self, statements: &[Queued]) -> SqlResult<()> {
+    async fn write_all(&mut self, statements: &mut [Queued]) -> SqlResult<()> {
         let frozen = self.0.frozen.take();
         let txn = &mut self.0.state.transaction().kv;
         let (running, mut lookahead) = (txn.interrupt(), Lookahead::begin(txn));
         let mut written = Ok(());
-        for (at, statement) in statements.iter().enumerate() {
-            if let Origin::Client(number, _) = statement.origin {
+        for at in 0..statements.len() {
+            if let Origin::Client(number, _) = statements[at].origin {
                 self.0.inserts.writing = Some(number);
             }
             let ahead = lookahead.due(&self.0.state.transaction().kv, at, statements.len()).unwrap_or_default();
-            written = self.write_one(statement, &statements[ahead]).await;
-            if let Origin::Routine(context) = &statement.origin {
+            written = self.prefetch(&statements[ahead]).await;
+            if written.is_ok() {
+                written = self.write_one(&mut statements[at]).await;
+            }
+            if let Origin::Routine(context) = &statements[at].origin {
                 written = written.map_err(context);
             }
             if written.is_err() {
@@ -294,19 +302,25 @@ impl<'s> DeferredInserts<'s> {
         written
     }
 
-    async fn write_one(&mut self, Queued { insert, plan, eval, .. }: &Queued, ahead: &[Queued]) -> SqlResult<()> {
-        if ahead.len() > 1 {
-            let mut prefetcher = Prefetcher::default();
-            for next in ahead {
-                next.insert.add_locks(&mut self.0.dml(&next.plan, &next.eval, &[]), &mut prefetcher);
-            }
-            prefetcher.lock(&mut self.0.dml(plan, eval, &[])).await?;
+    async fn prefetch(&mut self, ahead: &[Queued]) -> SqlResult<()> {
+        let [first, _, ..] = ahead else { return Ok(()) };
+        let mut prefetcher = Prefetcher::default();
+        for Queued { insert, plan, eval, .. } in ahead {
+            insert.add_locks(&mut self.0.storage(at(plan, eval)), &mut prefetcher);
         }
-        let written = insert.write(&mut self.0.dml(plan, eval, &[])).await;
-        // A check may have waited for DDL, and then read storage that the other table no longer has.
-        if written.as_ref().err().is_none_or(|error| error.state() == SqlState::ForeignKeyViolation) {
+        prefetcher.lock(&mut self.0.storage(at(&first.plan, &first.eval))).await
+    }
+
+    async fn write_one(&mut self, Queued { insert, plan, eval, .. }: &mut Queued) -> SqlResult<()> {
+        let written = insert.write(self.0, at(plan, eval)).await;
+        if written.as_ref().err().is_none_or(violates_reference) {
             self.0.state.check_tables(plan).await?;
         }
         written
     }
+}
+
+/// What is left of a statement reads no parameter.
+fn at<'s>(plan: &'s Plan, eval: &'s EvalContext) -> At<'s> {
+    At { snapshot: &plan.snapshot, eval, params: &[] }
 }

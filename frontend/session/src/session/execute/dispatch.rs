@@ -10,7 +10,10 @@ use std::{pin::pin, sync::Arc, time::Instant};
 
 use access::{clock::micros_now, eval, eval::Over, point_get::KeyedSelect, rows::has_left_partition};
 use catalog::Catalog;
-use dml::{Dml, Written};
+use dml::{
+    At, Host,
+    locking::{Then, locked_rows},
+};
 use executable::{Plan, Work};
 use functions::EvalContext;
 use futures::future::BoxFuture;
@@ -22,14 +25,17 @@ use query::{
 };
 use results::{CommandTag, RowStream};
 use sql_error::{SqlError, SqlResult, SqlState};
-use triggers::At;
 use types::Datum;
 
 use crate::{
     session::{
         Block, DeferredInserts, Outcome, Prepared, Session, SessionState,
         commit::temporary::is_temporary,
-        execute::{as_of::WentBack, audit::AuditedStatement, statement_retry::is_stale},
+        execute::{
+            as_of::WentBack,
+            audit::AuditedStatement,
+            statement_retry::{is_stale, violates_reference},
+        },
         prepare::{planning::in_failed_block, prepared::Columns},
         utility::concurrently::concurrent_ddl,
     },
@@ -144,8 +150,7 @@ impl Session {
             let (alone, ended) = (self.owns_transaction(), self.routines.ended);
             let mark = self.state.mark_statement(&plan, alone).filter(|_| attempts < REPLANS_MAX);
             let mut outcome = self.run_plan(&plan, &params).await;
-            // The check may have waited for DDL, and then read storage that the other table no longer has.
-            if outcome.as_ref().is_err_and(|error| error.state() == SqlState::ForeignKeyViolation)
+            if outcome.as_ref().is_err_and(violates_reference)
                 && let Err(stale) = Box::pin(self.state.check_tables(&plan)).await
             {
                 outcome = Err(stale);
@@ -252,6 +257,7 @@ impl Session {
         if self.state.block == Block::Explicit && self.state.has_temporary() {
             self.state.note_temporary(plan, &eval);
         }
+        let at = At { snapshot: &plan.snapshot, eval: &eval, params };
         match &plan.work {
             Work::Computed(exprs) => {
                 let over = Over { row: &[], params, eval: &eval };
@@ -261,6 +267,7 @@ impl Session {
                 }
                 Ok(rows_outcome(plan, vec![row]))
             }
+            Work::Keyed(keyed) if self.hides_row(keyed, at) => self.run_statement(plan, &eval, params).await,
             Work::Keyed(keyed) => {
                 let context = eval::Context { session: &eval, params };
                 let is_only_read = keyed.point.reads_rows() && self.frozen.is_none() && !self.routines.is_inside();
@@ -275,38 +282,35 @@ impl Session {
                 None => self.run_statement(plan, &eval, params).await,
             },
             Work::Locked(locked) => {
-                let row = Box::pin(self.dml(plan, &eval, params).select_locked(locked)).await?;
+                let row = locked.run(&mut self.storage(at)).await?;
                 self.state.check_tables(plan).await?;
                 Ok(rows_outcome(plan, row.into_iter().collect()))
             }
-            Work::Insert(insert) if self.inserts.is_offered() => {
-                let written = DeferredInserts::of(self).defer((plan, insert), eval, params).await?;
-                Ok(changed_outcome(plan, written, CommandTag::Insert))
+            Work::Change(change) => {
+                let written = match self.inserts.is_offered() {
+                    true => DeferredInserts::of(self).defer((plan, change), eval, params).await?,
+                    false => {
+                        let written = dml::run(self, change, at).await?;
+                        self.state.check_tables(plan).await?;
+                        written
+                    }
+                };
+                Ok(written.answer(change, plan.fields.as_ref()).into())
             }
-            Work::Insert(insert) => {
-                let written = Box::pin(self.dml(plan, &eval, params).insert_values(insert)).await?;
-                self.state.written(plan, written, CommandTag::Insert).await
+            Work::With(with) => {
+                let answer = with.run(self, &plan.statement, plan.fields.as_ref(), at).await?;
+                self.state.check_tables(plan).await?;
+                Ok(answer.into())
             }
-            Work::Update(update) => {
-                let written = Box::pin(self.dml(plan, &eval, params).update(update)).await?;
-                self.state.written(plan, written, CommandTag::Update).await
-            }
-            Work::Delete(delete) => {
-                let written = Box::pin(self.dml(plan, &eval, params).delete(delete)).await?;
-                self.state.written(plan, written, CommandTag::Delete).await
-            }
-            Work::Triggered(triggered) => {
-                let at = At { snapshot: &plan.snapshot, eval: &eval, params };
-                let written = triggers::steps::run(self, triggered, &plan.statement, at).await?;
-                self.state.written(plan, written, tag_of(&plan.statement)).await
-            }
-            Work::Parent(change) => {
-                let written = Box::pin(self.dml(plan, &eval, params).change_parent(change)).await?;
-                self.state.written(plan, written, tag_of(&plan.statement)).await
-            }
-            Work::Changing => self.run_changing(plan, &eval, params).await,
             Work::Statement | Work::Empty => self.run_statement(plan, &eval, params).await,
         }
+    }
+
+    /// Whether a read by key could find a write that the running statement hides. Only a query can see the row as it was.
+    fn hides_row(&self, keyed: &KeyedSelect, at: At<'_>) -> bool {
+        let (Some(frozen), Some(txn)) = (&self.frozen, &self.state.txn) else { return false };
+        let key = keyed.point.key(&keyed.table, &eval::Context { session: at.eval, params: at.params });
+        !keyed.point.reads_rows() || matches!(key, Ok(Some(key)) if frozen.is_changed(&txn.kv, &key))
     }
 
     /// The rows of a row plan; `None` if it has given up.
@@ -321,52 +325,26 @@ impl Session {
         row_plan.run(&mut self.state.transaction().kv, sources, &eval::Context { session: eval, params }).await
     }
 
-    /// What DML works with.
-    pub(crate) fn dml<'s>(&'s mut self, plan: &'s Plan, eval: &'s EvalContext, params: &'s [Datum]) -> Dml<'s> {
-        self.dml_over(&plan.snapshot.catalog, eval, params)
-    }
-
-    /// What DML works with, over a catalog.
-    pub(crate) fn dml_over<'s>(
-        &'s mut self,
-        catalog: &'s catalog::Catalog,
-        eval: &'s EvalContext,
-        params: &'s [Datum],
-    ) -> Dml<'s> {
-        let lock_timeout_ms = self.state.host.settings.lock().effective().lock_timeout_ms;
-        self.state.transaction();
-        let Self { state: SessionState { engine, txn, .. }, cancel, frozen, .. } = self;
-        let txn = txn.as_mut().expect("the transaction was begun");
-        let (deferral, own_storage) = (&mut txn.deferral, &mut txn.own_storage);
-        let (txn, queries) = (&mut txn.kv, engine.queries());
-        let mut dml = Dml::new(txn, queries, catalog, eval, params, lock_timeout_ms, cancel, deferral, own_storage);
-        dml.before.clone_from(frozen);
-        dml
-    }
-
     #[boxed::future]
     async fn run_statement(&mut self, plan: &Arc<Plan>, eval: &EvalContext, params: &[Datum]) -> SqlResult<Outcome> {
         match &plan.statement {
             Statement::Query(query) if query.locks.is_empty() => {
-                // Its plan has been through the row interpreter, if it is one for it.
-                let rows = self.query_rows(query, params, false).await?;
+                // Any other plan has been through the row interpreter, if it is one for it.
+                let rows = self.query_rows(query, params, matches!(plan.work, Work::Keyed(_))).await?;
                 Ok(Outcome::Rows { fields: plan.fields.clone().unwrap_or_default(), rows })
             }
             Statement::Query(query) => {
                 let taken = self.routines.rows_taken.take().unwrap_or(usize::MAX);
-                let rows = self.first_locked_rows((query, Some(&plan.change.rows)), taken, eval, params).await?;
+                let context = eval::Context { session: eval, params };
+                let rows = locked_rows(self, (query, Some(&plan.locking)), (taken, Then::Nothing), context).await?;
                 self.state.check_tables(plan).await?;
                 Ok(rows_outcome(plan, rows))
-            }
-            Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_) | Statement::Merge(_) => {
-                let written = self.run_found_change(plan, eval, params).await?;
-                self.state.written(plan, written, tag_of(&plan.statement)).await
             }
             Statement::Rewritten(rewritten) => self.run_rewritten(plan, rewritten, eval, params).await,
             Statement::Ddl(ddl) => match &**ddl {
                 Ddl::Truncate { tables, cascade, .. } if plan.snapshot.catalog.has_routines() => {
                     let at = At { snapshot: &plan.snapshot, eval, params };
-                    self.truncate_attended(ddl, (tables, *cascade), at).await.map(Outcome::Command)
+                    self.truncate_with_triggers(ddl, (tables, *cascade), at).await.map(Outcome::Command)
                 }
                 ddl => {
                     let watched = self.begin_ddl_events(ddl).await?;
@@ -408,23 +386,6 @@ impl Session {
                 self.state.say(&plan.statement).map(Outcome::Command)
             }
             _ => Err(SqlError::internal("a statement that nothing runs")),
-        }
-    }
-
-    /// A change whose rows a query or a cursor finds.
-    async fn run_found_change(&mut self, plan: &Arc<Plan>, eval: &EvalContext, params: &[Datum]) -> SqlResult<Written> {
-        match &plan.statement {
-            Statement::Insert(insert) => self.insert_from_query(plan, insert, eval, params).await,
-            Statement::Update(update) if let Some(cursor) = &update.cursor => {
-                self.update_at_cursor(plan, update, cursor, eval, params).await
-            }
-            Statement::Delete(delete) if let Some(cursor) = &delete.cursor => {
-                self.delete_at_cursor(plan, delete, cursor, eval, params).await
-            }
-            Statement::Update(update) => self.update_joined(plan, update, eval, params).await,
-            Statement::Delete(delete) => self.delete_joined(plan, delete, eval, params).await,
-            Statement::Merge(merge) => self.merge(plan, merge, eval, params).await,
-            _ => Err(SqlError::internal("a statement that changes nothing")),
         }
     }
 
@@ -505,17 +466,6 @@ impl SessionState {
         Ok(rows_outcome(plan, row.into_iter().collect()))
     }
 
-    /// The answer to a DML statement, after a look at whether its table is still what the plan took it for.
-    pub(crate) async fn written(
-        &mut self,
-        plan: &Plan,
-        written: Written,
-        tag: fn(u64) -> CommandTag,
-    ) -> SqlResult<Outcome> {
-        self.check_tables(plan).await?;
-        Ok(changed_outcome(plan, written, tag))
-    }
-
     pub(crate) fn check_read_only(&self, statement: &Statement, catalog: &Catalog) -> SqlResult<()> {
         let mode = self.txn.as_ref().map(|txn| txn.mode);
         let read_only = mode.is_some_and(|mode| mode.read_only);
@@ -545,24 +495,6 @@ impl SessionState {
         }
         let message = format!("cannot execute {what} in a read-only transaction");
         Err(SqlError::new(SqlState::ReadOnlySqlTransaction, message))
-    }
-}
-
-/// The tag of a change, without its count.
-fn tag_of(change: &Statement) -> fn(u64) -> CommandTag {
-    match change {
-        Statement::Insert(_) => CommandTag::Insert,
-        Statement::Update(_) => CommandTag::Update,
-        Statement::Merge(_) => CommandTag::Merge,
-        _ => CommandTag::Delete,
-    }
-}
-
-fn changed_outcome(plan: &Plan, written: Written, tag: fn(u64) -> CommandTag) -> Outcome {
-    let tag = tag(written.count);
-    match &plan.fields {
-        Some(fields) => Outcome::Rows { fields: fields.clone(), rows: RowStream::ready(written.returned, tag) },
-        None => Outcome::Command(tag),
     }
 }
 

@@ -6,10 +6,7 @@ use std::{
 };
 
 use access::eval;
-use dml::{
-    TablePlan,
-    source_queries::{delete_query, update_query},
-};
+use dml::{locking::TargetPlan, queries::query_of, with_placeholders};
 use executable::{Plan, Work, work_of};
 use functions::EvalContext;
 use plan::{Ddl, Explain, ExplainFormat, Insert, InsertSource, Query, Statement};
@@ -20,7 +17,7 @@ use types::Datum;
 
 use crate::session::{
     Session,
-    execute::{audit::AuditedStatement, rewritten::part_of, writable_cte::with_placeholders},
+    execute::{audit::AuditedStatement, rewritten::part_of},
 };
 
 impl Session {
@@ -114,23 +111,14 @@ impl Session {
                 self.explained_select((query, work), None, eval, params).await?.note
             }
             (_, Work::Locked(locked)) => Note::titled("LockRows").with_child(target_note(&locked.target, &context)?),
-            (_, Work::Update(update)) => Note::titled(format!("Update on {}", update.target.table.name))
-                .with_child(target_note(&update.target, &context)?),
-            (_, Work::Delete(delete)) => Note::titled(format!("Delete on {}", delete.target.table.name))
-                .with_child(target_note(&delete.target, &context)?),
             (Statement::Insert(insert), _) => self.insert_note(insert, params).await?,
-            (Statement::Update(update), _) => {
-                let title = format!("Update on {}", update.target.table.name);
-                let table = TablePlan::new(&update.target.table, &plan.snapshot.catalog, eval)?;
-                Note::titled(title).with_child(self.note_of(&update_query(update, &table), params).await?)
-            }
-            (Statement::Delete(delete), _) => {
-                let title = format!("Delete on {}", delete.target.table.name);
-                Note::titled(title).with_child(self.note_of(&delete_query(delete), params).await?)
-            }
-            (Statement::Merge(merge), _) => {
-                let title = format!("Merge on {}", merge.target.table.name);
-                Note::titled(title).with_child(self.note_of(&merge.rows, params).await?)
+            _ if let Some(title) = title_of(statement) => {
+                let scan = if let Work::Change(change) = work { change.scan() } else { None };
+                Note::titled(title).with_child(match (scan, query_of(statement)) {
+                    (Some((target, _)), _) => target_note(target, &context)?,
+                    (None, Some(query)) => self.note_of(&query, params).await?,
+                    (None, None) => return Err(SqlError::internal("a change without a source")),
+                })
             }
             (Statement::WithChanges(with), _) => {
                 let with = with_placeholders(with)?;
@@ -226,6 +214,17 @@ pub(crate) fn output(line: String, format: ExplainFormat) -> Datum {
     }
 }
 
+/// What an UPDATE, DELETE or MERGE is called.
+fn title_of(statement: &Statement) -> Option<String> {
+    let (verb, target) = match statement {
+        Statement::Update(update) => ("Update", &update.target),
+        Statement::Delete(delete) => ("Delete", &delete.target),
+        Statement::Merge(merge) => ("Merge", &merge.target),
+        _ => return None,
+    };
+    Some(format!("{verb} on {}", target.table.name))
+}
+
 /// The query whose rows a new table gets.
 fn filling(ddl: &Ddl) -> Option<&Query> {
     match ddl {
@@ -236,7 +235,7 @@ fn filling(ddl: &Ddl) -> Option<&Query> {
 }
 
 /// How the rows that a statement changes are reached.
-fn target_note(target: &dml::TargetPlan, context: &eval::Context<'_>) -> SqlResult<Note> {
+fn target_note(target: &TargetPlan, context: &eval::Context<'_>) -> SqlResult<Note> {
     Ok(match &target.point {
         Some(point) => point_note(&target.table, point),
         None => path_note(&target.table, &target.path(context)?),

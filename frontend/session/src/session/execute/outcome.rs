@@ -27,6 +27,16 @@ pub enum Outcome {
     Empty,
 }
 
+impl From<Executed> for Outcome {
+    fn from(executed: Executed) -> Self {
+        match executed {
+            Executed::Rows { fields, rows } => Self::Rows { fields, rows },
+            Executed::Command(tag) => Self::Command(tag),
+            Executed::Empty => Self::Empty,
+        }
+    }
+}
+
 impl Outcome {
     /// The answer to a statement of a routine, which has no client to copy with.
     pub(crate) fn inside_routine(self) -> SqlResult<Executed> {

@@ -6,23 +6,20 @@
 use std::sync::Arc;
 
 use access::eval;
-use dml::TargetPlan;
+use dml::locking::TargetPlan;
 use executable::{Plan, Work};
 use futures::future::BoxFuture;
 use kv::{Prefetch, WantedLocks};
 use proto::kv::LockMode;
 use sql_error::SqlResult;
-use types::Datum;
+use types::{Datum, Oid};
 
 use crate::session::{Columns, Prepared, Session};
 
 /// The row of a statement by its primary key, and how it is locked. One that a policy hides must not be locked for long.
 fn target(plan: &Plan) -> Option<(&TargetPlan, LockMode)> {
-    let (target, mode) = match &plan.work {
-        Work::Update(update) => (&update.target, update.lock),
-        Work::Delete(delete) => (&delete.target, LockMode::Update),
-        _ => return None,
-    };
+    let Work::Change(change) = &plan.work else { return None };
+    let (target, mode) = change.scan().filter(|_| change.may_prefetch())?;
     (target.point.as_ref()?.reads_rows() && !target.table.access.rows.enabled).then_some((target, mode))
 }
 
@@ -42,33 +39,39 @@ impl<'s> PipelinedWrites<'s> {
         target(&plan).is_some() && self.0.state.holds_locks_of(&plan) && self.0.state.engine.client().has_peers()
     }
 
-    /// Locks those rows of some runs of a statement that nobody else holds.
-    pub fn prefetch(self, prepared: &'s Arc<Prepared>, runs: &'s [Vec<Datum>]) -> BoxFuture<'s, SqlResult<()>> {
+    /// Prepares a statement ahead of its turn, when it will find its plan cached. An error is left for that time.
+    pub fn prepare(self, sql: &'s str, declared: &'s [Oid]) -> BoxFuture<'s, Option<Arc<Prepared>>> {
+        Box::pin(async move { self.0.prepare_text(sql, declared).await.ok() })
+    }
+
+    /// Locks those rows of some statements, each with its parameters, that nobody else holds.
+    pub fn prefetch(self, runs: &'s [(Arc<Prepared>, Vec<Datum>)]) -> BoxFuture<'s, SqlResult<()>> {
         Box::pin(async move {
             let (cancel, deadline) = (self.0.cancel.clone(), self.0.statement_deadline());
-            cancel.watch(deadline, self.lock(prepared, runs)).await
+            cancel.watch(deadline, self.lock(runs)).await
         })
     }
 
-    async fn lock(self, prepared: &Prepared, runs: &[Vec<Datum>]) -> SqlResult<()> {
-        let plan = self.0.current_plan(prepared, Columns::Described).await?;
-        let state = &mut self.0.state;
-        let may_write = plan.denied.is_none() && state.holds_locks_of(&plan) && !state.transaction().mode.read_only;
-        let Some((target, mode)) = target(&plan).filter(|_| may_write && prepared.literals.is_empty()) else {
-            return Ok(());
-        };
-        let ((session, _), mut wanted) = (state.environment(&plan.snapshot), WantedLocks::default());
-        for params in runs {
-            // A key that cannot be computed fails its own statement.
-            let key = target
-                .point
-                .as_ref()
-                .map(|point| point.key(&target.table, &eval::Context { session: &session, params }));
-            if let Some(Ok(Some(key))) = key {
-                wanted.add(mode, key);
+    async fn lock(self, runs: &[(Arc<Prepared>, Vec<Datum>)]) -> SqlResult<()> {
+        let mut wanted = WantedLocks::default();
+        for alike in runs.chunk_by(|(one, _), (next, _)| Arc::ptr_eq(&one.shared, &next.shared)) {
+            // What cannot be planned or computed fails its own statement.
+            let Ok(plan) = self.0.current_plan(&alike[0].0, Columns::Described).await else { break };
+            let state = &mut self.0.state;
+            let may_write = plan.denied.is_none() && state.holds_locks_of(&plan) && !state.transaction().mode.read_only;
+            let Some((TargetPlan { point: Some(point), table, .. }, mode)) = target(&plan).filter(|_| may_write) else {
+                break;
+            };
+            let (session, _) = state.environment(&plan.snapshot);
+            for (_, params) in alike {
+                if params.len() >= plan.parameters.len()
+                    && let Ok(Some(key)) = point.key(table, &eval::Context { session: &session, params })
+                {
+                    wanted.add(mode, key);
+                }
             }
         }
-        Ok(Prefetch::of(&mut state.transaction().kv).lock(wanted).await?)
+        Ok(Prefetch::of(&mut self.0.state.transaction().kv).lock(wanted).await?)
     }
 
     /// Gives back the locks that no statement has taken.

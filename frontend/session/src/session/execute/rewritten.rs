@@ -2,7 +2,6 @@
 
 use std::{mem::discriminant, sync::Arc};
 
-use catalog::TriggerEvent;
 use executable::{Plan, work_of};
 use functions::EvalContext;
 use plan::{Rewritten, Statement};
@@ -22,7 +21,7 @@ impl Session {
         eval: &EvalContext,
         params: &[types::Datum],
     ) -> SqlResult<Outcome> {
-        let mut answer = Outcome::Command(none_changed(rewritten.event));
+        let mut answer = Outcome::Command(CommandTag::none_changed(rewritten.event));
         let mut shown = None;
         for (at, part) in rewritten.parts.iter().enumerate() {
             let part = Arc::new(part_of(plan, part, eval)?);
@@ -33,7 +32,7 @@ impl Session {
                 shown = Some((fields, rows.collected().await?));
             }
         }
-        let own = none_changed(rewritten.event);
+        let own = CommandTag::none_changed(rewritten.event);
         Ok(match (answer, shown) {
             // A change of another kind answers the rows, but nothing of the kind that was asked for has happened.
             (Outcome::Rows { fields, rows }, _) if discriminant(&rows.tag()) != discriminant(&own) => {
@@ -45,20 +44,11 @@ impl Session {
     }
 }
 
-/// The answer to a change that became something else.
-pub(crate) fn none_changed(event: TriggerEvent) -> CommandTag {
-    match event {
-        TriggerEvent::Insert => CommandTag::Insert(0),
-        TriggerEvent::Update => CommandTag::Update(0),
-        TriggerEvent::Delete | TriggerEvent::Truncate => CommandTag::Delete(0),
-    }
-}
-
 /// A plan for one of the statements.
 pub(crate) fn part_of(plan: &Plan, part: &Statement, eval: &EvalContext) -> SqlResult<Plan> {
     Ok(Plan {
         audited: None,
-        change: Default::default(),
+        locking: Default::default(),
         snapshot: Arc::clone(&plan.snapshot),
         reads_clock: plan.reads_clock,
         of_transaction: plan.of_transaction,

@@ -11,12 +11,11 @@ use access::{
 };
 use catalog::{Catalog, Descriptor, TableDescriptor, key};
 use catalog_store::{Snapshot, changed_concurrently};
-use dml::DeferralMark;
+use dml::ChangeMark;
 use executable::Plan;
 use plan::{ConflictAction, Insert, Statement};
 use proto::kv::WaitPolicy;
 use sql_error::{SqlError, SqlResult, SqlState};
-use triggers::WaitingMark;
 
 use crate::session::{Block, Session, SessionState, commit::transaction::HostMark};
 
@@ -25,8 +24,7 @@ pub(crate) struct StatementMark {
     savepoints: usize,
     changes: Option<Arc<Snapshot>>,
     loads: usize,
-    deferral: DeferralMark,
-    waiting_triggers: WaitingMark,
+    dml: ChangeMark,
     host: HostMark,
 }
 
@@ -39,8 +37,7 @@ impl Session {
             return false;
         }
         txn.changes = mark.changes;
-        txn.deferral.rollback_to(mark.deferral);
-        txn.waiting_triggers.rollback_to(mark.waiting_triggers);
+        txn.dml.rollback_to(&mark.dml);
         kv::Prefetch::of(&mut txn.kv).end().await;
         self.state.host.rollback_to(&mark.host).await;
         self.forget_statement();
@@ -52,11 +49,6 @@ impl SessionState {
     /// Locks are held by now, so a change of a written table's layout has either been seen, or waits for this
     /// transaction, or has lost its own lock and left a fence.
     pub(crate) async fn check_tables(&mut self, plan: &Plan) -> SqlResult<()> {
-        self.check_target(plan, &plan.statement).await
-    }
-
-    /// The same for one part of a statement.
-    pub(crate) async fn check_target(&mut self, plan: &Plan, statement: &Statement) -> SqlResult<()> {
         if self.is_current(&plan.snapshot) {
             return Ok(());
         }
@@ -72,7 +64,7 @@ impl SessionState {
             version(&now) != version(now.committed()) && version(plan.snapshot.committed()) == version(now.committed())
         };
         let (then, now) = (&plan.snapshot.catalog, &now.catalog);
-        let Some(related) = RelatedTables::of(statement, then)? else { return Ok(()) };
+        let Some(related) = RelatedTables::of(&plan.statement, then)? else { return Ok(()) };
         let has_changed = |known: &Arc<TableDescriptor>, is_same: fn(&TableDescriptor, &TableDescriptor) -> bool| {
             !is_own(known)
                 && match now.get(known.oid) {
@@ -84,7 +76,7 @@ impl SessionState {
         let is_stale = related.written.iter().any(|table| has_changed(table, |old, new| old.version == new.version))
             || related.referenced.iter().any(|table| has_changed(table, keeps_lookups))
             // A foreign key to a partitioned table reaches its partitions without changing their descriptors.
-            || RelatedTables::of(statement, now)?.is_some_and(|later| later.count() != related.count());
+            || RelatedTables::of(&plan.statement, now)?.is_some_and(|later| later.count() != related.count());
         if is_stale { Err(stale()) } else { Ok(()) }
     }
 
@@ -111,9 +103,8 @@ impl SessionState {
             return None;
         }
         txn.kv.mark_statement();
-        let (deferral, waiting_triggers) = (txn.deferral.mark(), txn.waiting_triggers.mark());
         let (changes, loads) = (txn.changes.clone(), txn.own_storage.loads());
-        Some(StatementMark { savepoints: txn.open_savepoints(), changes, loads, deferral, waiting_triggers, host })
+        Some(StatementMark { savepoints: txn.open_savepoints(), changes, loads, dml: txn.dml.mark(), host })
     }
 
     /// The statement has ended for good.
@@ -139,6 +130,7 @@ fn may_go_stale(plan: &Plan) -> bool {
 }
 
 /// The tables whose descriptors a statement's writes and locks go by.
+#[derive(Default)]
 struct RelatedTables {
     /// Its target, and those that foreign keys reach when that changes.
     written: Vec<Arc<TableDescriptor>>,
@@ -149,6 +141,17 @@ struct RelatedTables {
 impl RelatedTables {
     /// `None` for a statement that locks no rows.
     fn of(statement: &Statement, catalog: &Catalog) -> SqlResult<Option<Self>> {
+        let mut all = None::<Self>;
+        for part in dml::parts_of(statement) {
+            let Some(Self { written, referenced }) = Self::of_part(part, catalog)? else { continue };
+            let all = all.get_or_insert_default();
+            all.written.extend(written);
+            all.referenced.extend(referenced);
+        }
+        Ok(all)
+    }
+
+    fn of_part(statement: &Statement, catalog: &Catalog) -> SqlResult<Option<Self>> {
         let only_adds = |insert: &Insert| !matches!(insert.on_conflict, Some((_, ConflictAction::Update { .. })));
         let (target, only_adds) = match statement {
             Statement::Insert(insert) => (&insert.table, only_adds(insert)),
@@ -191,6 +194,12 @@ fn keeps_lookups(old: &TableDescriptor, new: &TableDescriptor) -> bool {
     (old.storage_id, &old.sharding, &old.columns) == (new.storage_id, &new.sharding, &new.columns)
         && old.indexes.iter().all(|index| new.indexes.contains(index))
         && (!old.family.is_partitioned() || old.version == new.version)
+}
+
+/// Whether a foreign key has refused a change. Its check may have waited for DDL, and then read storage that the other table no longer
+/// has.
+pub(crate) fn violates_reference(error: &SqlError) -> bool {
+    matches!(error.state(), SqlState::ForeignKeyViolation | SqlState::RestrictViolation)
 }
 
 /// The cause of [`stale`].

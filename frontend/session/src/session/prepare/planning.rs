@@ -58,7 +58,7 @@ impl Session {
         Box::pin(self.prepare_text(sql, declared)).await
     }
 
-    async fn prepare_text(&mut self, sql: &str, declared: &[Oid]) -> SqlResult<Arc<Prepared>> {
+    pub(crate) async fn prepare_text(&mut self, sql: &str, declared: &[Oid]) -> SqlResult<Arc<Prepared>> {
         let conforming = self.conforming(sql)?;
         let sql = conforming.as_deref().unwrap_or(sql);
         if let Some(known) = self.state.cached(sql, declared) {

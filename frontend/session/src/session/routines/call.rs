@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use catalog::{DdlEvent, Language, RoutineDescriptor, RoutineKind, Volatility};
+use dml::locking::{Then, locked_rows};
 use functions::RunAs;
 use plan::{RoutineAnswer, RoutineCall};
 use query::Frozen;
 use routines::Link;
 use settings::{RoleSwitch, Saved};
 use sql_error::{SqlError, SqlResult, SqlState};
-use triggers::{After, Firing};
+use triggers::Firing;
 use types::{ArrayValue, Datum, Oid};
 
 use crate::session::{
@@ -20,9 +21,7 @@ use crate::session::{
 /// A statement in the middle of which others run.
 struct Interrupted {
     snapshot: kv::Interrupted,
-    checks: dml::Interrupted,
     frozen: Option<Arc<Frozen>>,
-    after: Option<After>,
 }
 
 /// What was outside of a routine that runs now.
@@ -106,7 +105,8 @@ impl Session {
             return Err(SqlError::new(SqlState::ReadOnlySqlTransaction, message));
         }
         let inner = self.inner().await?;
-        let rows = self.run_locking_query(query, &inner.eval, args).await?;
+        let context = access::eval::Context { session: &inner.eval, params: args };
+        let rows = locked_rows(self, (query, None), (usize::MAX, Then::Nothing), context).await?;
         let types = || query.fields.iter().map(|field| field.sql_type.oid);
         Ok(rows.into_iter().map(|row| Datum::Record(types().zip(row).collect())).collect())
     }
@@ -129,11 +129,8 @@ impl Session {
         self.routines.may_commit &= is_procedure && routine.settings.is_empty() && !routine.security_definer;
         // It sees what has happened until now; others see what their caller does.
         let interrupts = routine.volatility == Volatility::Volatile && !self.routines.may_commit;
-        let statement = interrupts.then(|| {
-            let (frozen, after) = (self.frozen.take(), self.trigger_state.after.take());
-            let txn = self.state.transaction();
-            Interrupted { snapshot: txn.kv.interrupt(), checks: txn.deferral.interrupt(), frozen, after }
-        });
+        let statement = interrupts
+            .then(|| Interrupted { snapshot: self.state.transaction().kv.interrupt(), frozen: self.frozen.take() });
         Ok(Outside { volatility, may_commit, statement, settings, definer })
     }
 
@@ -141,11 +138,9 @@ impl Session {
         self.routines.running.pop();
         self.routines.volatility = outside.volatility;
         self.routines.may_commit = outside.may_commit;
-        if let Some(Interrupted { snapshot, checks, frozen, after }) = outside.statement {
-            let txn = self.state.transaction();
-            txn.kv.resume(snapshot);
-            txn.deferral.resume(checks);
-            (self.frozen, self.trigger_state.after) = (frozen, after);
+        if let Some(Interrupted { snapshot, frozen }) = outside.statement {
+            self.state.transaction().kv.resume(snapshot);
+            self.frozen = frozen;
         }
         drop(outside.definer);
         let mut settings = self.state.host.settings.lock();

@@ -4,7 +4,7 @@
 
 use access::{eval::Over, stack::Deep};
 use plan::{
-    Cte, Expr, Field, Query, Relation,
+    Expr, Field, Query, Relation,
     walk::{children_mut, needs_session},
 };
 use sql_error::{SqlError, SqlResult, SqlState};
@@ -28,7 +28,7 @@ impl Session {
                     self.call_routine(call, args).await
                 }
                 // Large futures are moved with what they are in.
-                Expr::Subquery { .. } => Box::pin(self.asked(expr, over, &[])).await,
+                Expr::Subquery { .. } => Box::pin(self.asked(expr, over)).await,
                 Expr::Case { branches, otherwise, .. } => {
                     for (condition, result) in branches {
                         if self.truth(condition, over).await? == Some(true) {
@@ -102,12 +102,12 @@ impl Session {
     }
 
     /// An expression with subqueries as the one value of a query of its own, in which WITH may have named others.
-    pub(crate) async fn asked(&mut self, expr: &Expr, over: Over<'_>, ctes: &[Cte]) -> SqlResult<Datum> {
+    async fn asked(&mut self, expr: &Expr, over: Over<'_>) -> SqlResult<Datum> {
         let mut expr = expr.clone();
         plan::visit::bind_row(&mut expr, over.row);
         let fields = vec![Field { name: String::new(), sql_type: expr.sql_type(), origin: (0, 0) }];
         let body = Relation::Project { input: Box::new(Relation::Unit), exprs: vec![expr], fields: fields.clone() };
-        let query = Query { ctes: ctes.to_vec(), body, fields, locks: Vec::new(), shown: None };
+        let query = Query { ctes: Vec::new(), body, fields, locks: Vec::new(), shown: None };
         self.single_value(&query, over.params).await
     }
 

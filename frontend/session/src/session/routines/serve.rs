@@ -30,13 +30,7 @@ const SMALL_SHARE: usize = 8;
 const CURSOR_ROWS: usize = 32;
 
 impl Session {
-    /// Starts a query, with the row keys of some of its tables.
-    pub(crate) async fn start_query(&mut self, query: &Query, params: &[Datum], keys: &[usize]) -> SqlResult<Served> {
-        let context = self.run_context().await?;
-        self.start_hoisted(context, query, params, keys).await
-    }
-
-    /// The same, once it is the query's turn, for whoever takes all rows before anything else happens: with [`Self::serve_all`], if
+    /// Starts a query once it is its turn, for whoever takes all rows before anything else happens: with [`Self::serve_all`], if
     /// routines are called. With `interprets`, the row interpreter tries it first.
     pub(crate) async fn start_in_turn(
         &mut self,

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use ddl::online_index::{Build, Patience};
+use dml::At;
 use executable::Plan;
 use plan::{CreateIndex, Ddl, Statement};
 use results::CommandTag;
 use sql_error::{SqlError, SqlResult};
-use triggers::At;
 
 use crate::session::{Outcome, Session, execute::statement_retry::stale};
 

@@ -2,11 +2,11 @@
 
 use catalog::{ColumnId, TriggerTiming};
 use ddl::Changes;
+use dml::{At, TruncateTriggers};
 use functions::{Acting, EvalContext, RunAs};
 use plan::{Ddl, QualifiedName};
 use results::CommandTag;
 use sql_error::{SqlError, SqlResult, SqlState};
-use triggers::At;
 use types::Oid;
 
 use crate::session::{Block, Session, SessionState, execute::statement_retry::stale};
@@ -42,16 +42,16 @@ impl Session {
     }
 
     /// TRUNCATE with the triggers of its tables.
-    pub(crate) async fn truncate_attended(
+    pub(crate) async fn truncate_with_triggers(
         &mut self,
         ddl: &Ddl,
         (tables, cascade): (&[(Oid, bool)], bool),
         at: At<'_>,
     ) -> SqlResult<CommandTag> {
-        let triggered = triggers::truncated(tables, cascade, at);
-        triggers::steps::fire_truncate(self, &triggered, TriggerTiming::Before, at).await?;
+        let triggers = TruncateTriggers::of(tables, cascade, at);
+        triggers.fire(self, TriggerTiming::Before, at).await?;
         let tag = self.run_ddl(ddl, at).await?;
-        triggers::steps::fire_truncate(self, &triggered, TriggerTiming::After, at).await?;
+        triggers.fire(self, TriggerTiming::After, at).await?;
         Ok(tag)
     }
 
@@ -136,14 +136,13 @@ impl Session {
         let At { snapshot: bound, eval, .. } = at;
         let actor = self.state.actor(eval);
         let is_alone = self.state.block == Block::None && !self.routines.is_inside();
-        self.state.transaction();
-        let Self { state: SessionState { engine, txn, host, private, .. }, notices, trigger_state, routines, .. } =
-            self;
+        let in_use = self.state.transaction().dml.tables_in_use();
+        let Self { state: SessionState { engine, txn, host, private, .. }, notices, routines, .. } = self;
         let txn = txn.as_mut().expect("the transaction was begun");
         let mut changes = Changes::begin_unlocked(engine, txn.for_ddl(private), actor, eval.clone(), notices).await?;
         changes.own_sequences = Some(ddl::SessionSequences { own: &host.own_sequences, snapshot: &host.snapshot });
         changes.commits_next = is_alone && matches!(ddl, Ddl::CreateTable(table) if table.indexes.is_empty());
-        ddl::check_not_in_use(ddl, &trigger_state.changing, &changes.draft.catalog)?;
+        ddl::check_not_in_use(ddl, &in_use, &changes.draft.catalog)?;
         let locked = changes.lock_named(ddl).await?;
         changes.draft.actor.lock_timeout_ms = patience_ms.unwrap_or(changes.draft.actor.lock_timeout_ms);
         let existed = matches!(ddl, Ddl::CreateTable(table) | Ddl::CreateTableAs { table, .. }

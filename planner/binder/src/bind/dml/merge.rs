@@ -20,7 +20,7 @@ use types::{Datum, Oid, SqlType};
 use crate::bind::{
     Binder,
     causes::DuplicateAlias,
-    dml::{Event, Shown, Target, check_constraints, generated_columns, target_defaults},
+    dml::{Event, Shown, Target, check_constraints, generated_columns, replaces, target_defaults},
     joins, policies,
     scope::{Clause, Scope},
 };
@@ -60,7 +60,7 @@ impl Binder<'_> {
         }
         check_reach(&merge.clauses)?;
         let ctes = self.with_inherited(with)?;
-        let (written, target, mut scope) = self.merge_target(merge)?;
+        let (written, (target, mut left), mut scope) = self.merge_target(merge)?;
         let shown = &written.shown;
         // Behind the target's columns stands whether there is a row of it.
         let flag = scope.width;
@@ -88,7 +88,6 @@ impl Binder<'_> {
         } else {
             None
         };
-        let mut left = Rows::Scan(target.clone());
         let (barred, others) = shown.conditions.split_at(shown.barred);
         for condition in policies::barred(visible, barred).into_iter().chain(others.iter().cloned()) {
             left = Rows::Filter { input: Box::new(left), condition };
@@ -108,11 +107,11 @@ impl Binder<'_> {
             }
         }
         let policies = self.acting_as(shown.writer(), |binder| binder.merge_policies(&target.table, reads))?;
-        Ok(Merge { policies, target, rows, actions, returning })
+        Ok(Merge { policies, target, rows, actions, view_checks: written.shown.checks, returning })
     }
 
-    /// What is written to, its scan, and the names of its columns.
-    fn merge_target(&mut self, merge: &ast::Merge) -> SqlResult<(Target, TableScan, Scope<'static>)> {
+    /// What is written to, its scan with its rows, and the names of its columns.
+    fn merge_target(&mut self, merge: &ast::Merge) -> SqlResult<(Target, (TableScan, Rows), Scope<'static>)> {
         let (found, alias) = named_relation(&self.resolver, &merge.table)?;
         refuse_rules(&found, self.resolver.eval_context().is_replica())?;
         // A stored text has names of its own for the target, as it has for a view.
@@ -125,25 +124,31 @@ impl Binder<'_> {
             let mut scope = Scope::new(Vec::new(), Vec::new(), 0, None, Clause::From);
             scope.add(named, &table_fields(&table), 0);
             scope.add_system(scan.system);
-            return Ok((Target { shown, names: table }, scan, scope));
+            return Ok((Target { shown, names: table }, (scan.clone(), Rows::Scan(scan)), scope));
         }
         // This also refuses views that read each other in a circle.
-        let (written, _) =
-            self.target(&merge.table, merge.clauses.iter().find_map(event_of).unwrap_or(Event::Update))?;
+        let events: Vec<Event> = merge.clauses.iter().filter_map(event_of).collect();
+        // Only for new rows are the views' checks collected.
+        let event = events.iter().find(|event| **event != Event::Delete).or(events.first());
+        let (written, _) = self.target(&merge.table, event.copied().unwrap_or(Event::Update))?;
         let mut level = Some(found);
         while let Some(Descriptor::View(view)) = level {
-            if view.check_option.is_some() || !view.triggers.is_empty() {
-                return Err(SqlError::unsupported("MERGE into a view with CHECK OPTION or triggers"));
+            match events.iter().filter(|event| replaces(&view, **event)).count() {
+                0 => level = self.relation_shown(&view),
+                count if count == events.len() => break,
+                _ => return Err(partly_replaced(&view.name)),
             }
-            level = self.relation_shown(&view);
             level.iter().try_for_each(|below| refuse_rules(below, self.resolver.eval_context().is_replica()))?;
         }
-        let (scan, _) = self.scan_written(&written.shown, alias)?;
+        let (scan, rows) = match self.rows_of_view(&written.shown.table, alias)? {
+            Some(view) => view,
+            None => self.scan_written(&written.shown, alias).map(|(scan, _)| (scan.clone(), Rows::Scan(scan)))?,
+        };
         let mut scope = written.shown.scope(self, None, alias.map(|alias| parser::fold(&alias.name)).as_deref(), &[]);
         if written.shown.is_table() {
             scope.add_system(scan.system);
         }
-        Ok((written, scan, scope))
+        Ok((written, (scan, rows), scope))
     }
 
     /// The choices for each of the [`KINDS`], and the actions that they number.
@@ -358,6 +363,13 @@ fn refuse_rules(relation: &Descriptor, is_replica: bool) -> SqlResult<()> {
     let message = format!("cannot execute MERGE on relation \"{}\"", relation.name());
     Err(SqlError::new(SqlState::FeatureNotSupported, message)
         .with_detail("MERGE is not supported for relations with rules."))
+}
+
+/// 0A000 for a view whose INSTEAD OF triggers take only some of a MERGE's actions.
+fn partly_replaced(view: &str) -> SqlError {
+    SqlError::new(SqlState::FeatureNotSupported, format!("cannot merge into view \"{view}\""))
+        .with_detail("MERGE is not supported for views with INSTEAD OF triggers for some actions but not all.")
+        .with_hint("To enable merging into the view, either provide a full set of INSTEAD OF triggers or drop the existing INSTEAD OF triggers.")
 }
 
 fn truth() -> Expr {

@@ -1,6 +1,5 @@
 //! DECLARE, FETCH, MOVE, CLOSE, and rows that statements change at a cursor's place.
 
-mod current;
 mod late;
 mod locked;
 mod skip_locked;
@@ -10,6 +9,7 @@ use std::sync::Arc;
 use access::clock::micros_now;
 use bytes::Bytes;
 use catalog::{Catalog, TableDescriptor};
+use dml::locking::{Then, locked_with_keys};
 use functions::{EvalContext, host::Routines};
 use parking_lot::Mutex;
 use plan::{DeclareCursor, FetchDirection, Field, TableScan};
@@ -19,10 +19,7 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 
 use self::skip_locked::UnlockedRows;
-use crate::session::{
-    Outcome, Session, SessionState, environment::listed::ListedCursor, execute::cursors::late::Late,
-    execute::locking::Then,
-};
+use crate::session::{Outcome, Session, SessionState, environment::listed::ListedCursor, execute::cursors::late::Late};
 
 /// An open cursor.
 pub(crate) struct Cursor {
@@ -83,8 +80,9 @@ impl Session {
             (RowStream::fetched(Vec::new()), references)
         } else {
             // All at once: they are locked when the cursor is declared, not when they are fetched.
+            let context = access::eval::Context { session: eval, params };
             let (rows, references) =
-                self.locked_with_keys((query, None), (usize::MAX, Then::Nothing), eval, params).await?;
+                locked_with_keys(self, (query, None), (usize::MAX, Then::Nothing), context).await?;
             (RowStream::ready(rows, CommandTag::Named("DECLARE CURSOR")), references)
         };
         let table = |reference| scans.iter().find(|scan| scan.reference == reference).map(|scan| scan.table.oid);
@@ -265,7 +263,7 @@ impl Session {
     ///
     /// # Errors
     /// 24000 where there is none.
-    fn present_row(&self, name: &str, scan: &TableScan, catalog: &Catalog) -> SqlResult<Option<Bytes>> {
+    pub(super) fn present_row(&self, name: &str, scan: &TableScan, catalog: &Catalog) -> SqlResult<Option<Bytes>> {
         let table = &scan.table;
         let refuse = |message: String| Err(SqlError::new(SqlState::InvalidCursorState, message));
         let cursor = self.cursors.get(name).ok_or_else(|| unknown(name))?;

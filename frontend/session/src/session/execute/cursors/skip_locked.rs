@@ -2,6 +2,7 @@
 //!
 //! The query runs when the cursor is declared. Each FETCH locks and rechecks rows under the snapshot of that time.
 
+use dml::locking::{KeyedRow, LOCK_ROWS, LockRequest, Locker, LockingQuery, Reading, Suspended, TableLock, has_window};
 use kv::Prefetch;
 use plan::Query;
 use proto::kv::WaitPolicy;
@@ -10,13 +11,7 @@ use sql_error::SqlResult;
 use types::Datum;
 
 use super::locked::is_changed;
-use crate::session::{
-    Session,
-    execute::{
-        locking::{LOCK_ROWS, has_window},
-        recheck::{KeyedRow, Locker, LockingQuery, Reading, Suspended, TableLock},
-    },
-};
+use crate::session::Session;
 
 /// The rows of such a cursor that are not locked yet.
 pub(super) struct UnlockedRows {
@@ -31,7 +26,7 @@ pub(super) struct UnlockedRows {
 
 impl UnlockedRows {
     pub(super) fn suits(query: &Query) -> bool {
-        query.locks.iter().any(|lock| dml::LockRequest::from(lock).wait == WaitPolicy::Skip) && !has_window(&query.body)
+        query.locks.iter().any(|lock| LockRequest::from(lock).wait == WaitPolicy::Skip) && !has_window(&query.body)
     }
 
     /// Runs the query. Also answers the references of the tables whose keys are behind its columns.
@@ -43,7 +38,8 @@ impl UnlockedRows {
     ) -> SqlResult<(Box<Self>, Vec<usize>)> {
         let locks: Vec<TableLock> = query.locks.iter().map(|lock| (lock.references.clone(), lock.into())).collect();
         let query = Query { locks: Vec::new(), ..query.clone() };
-        let mut running = session.start_locking((&query, Reading::All(None)), (Locker::Select, locks), params).await?;
+        let mut running =
+            LockingQuery::start(session, (&query, Reading::All(None)), (Locker::Select, locks), params).await?;
         running.materialize(session).await?;
         let (references, rows) = (running.references.clone(), running.suspend());
         let txn = &mut session.state.transaction().kv;
@@ -88,10 +84,10 @@ async fn lock_next(
 ) -> SqlResult<Vec<KeyedRow>> {
     let (mut rows, keys) = (Vec::new(), running.references.len());
     while rows.len() < count
-        && let Some(mut found) = session.next_found(running, (count - rows.len()).min(LOCK_ROWS)).await?
+        && let Some(mut found) = running.next_found(session, (count - rows.len()).min(LOCK_ROWS)).await?
     {
         found.retain(|row| !is_changed(&row[row.len() - keys..], before, &session.state.transaction().kv));
-        rows.extend(session.lock_found(running, found).await?.into_iter().flatten());
+        rows.extend(running.lock_found(session, found).await?.into_iter().flatten());
     }
     Ok(rows)
 }
