@@ -111,6 +111,7 @@ SHAPES = [
     shape("UPDATE with an audit trigger", 8, "UPDATE audited SET n = n + 1 WHERE id <= {rows}"),
     shape("a pipeline of INSERTs", 6, "INSERT INTO orders VALUES (%s, 7, 0)", is_pipeline=True),
     shape("a pipeline of UPDATEs", 6, f"{ADD} = $1::int % {ROWS} + 1", is_pipeline=True),
+    shape("a pipeline of UPDATEs with keys in their texts", 6, f"{ADD} = {{key}} % {ROWS} + 1", is_pipeline=True),
     shape(
         "a PL/pgSQL loop of INSERTs",
         6,
@@ -174,7 +175,7 @@ def send_at_once(connection: psycopg.Connection, sql: str, keys: range) -> None:
     raw = connection.pgconn
     raw.enter_pipeline_mode()
     for key in keys:
-        raw.send_query_params(sql.encode(), [str(key).encode()])
+        raw.send_query_params(sql.format(key=key).encode(), [str(key).encode()] * ("$1" in sql))
     raw.pipeline_sync()
     while True:
         # A wait inside of libpq would stop the other threads, which may be carrying the links.
@@ -193,7 +194,7 @@ def run(connection: psycopg.Connection, shape: Shape, rows: int) -> tuple[int, f
     keys = {"first": first, "last": first + rows - 1, "rows": rows}
 
     def work() -> None:
-        if shape.is_pipeline and "$1" in shape.statements[0]:
+        if shape.is_pipeline and "%s" not in shape.statements[0]:
             send_at_once(connection, shape.statements[0], range(first, first + rows))
             return
         if shape.is_pipeline:
