@@ -14,9 +14,9 @@ use catalog::Catalog;
 use catalog_store::Snapshot;
 use functions::{EvalContext, InTrigger, Restriction, RunAs};
 use futures::future::BoxFuture;
-use plan::{Expr, Query, TableScan};
+use plan::{Expr, Query, Statement, TableScan};
 use query::{Frozen, QueryEngine, interpreter::KeptRowPlan};
-use results::{RowStream, Served};
+use results::{Executed, RowStream, Served};
 use settings::RoleSwitch;
 use sql_error::SqlResult;
 use triggers::Firing;
@@ -44,8 +44,14 @@ pub trait Host: Queries + Roles {
     /// return one that counts.
     fn fire<'s>(&'s mut self, firing: &'s Firing<'s>) -> BoxFuture<'s, SqlResult<Datum>>;
 
-    /// Runs the statements that DO ALSO rules add to an UPDATE or DELETE, without that change itself, as a VOLATILE routine would.
-    fn run_rules<'s>(&'s mut self, change: &'s str, types: &'s [Oid], params: &'s [Datum]) -> Deep<'s, SqlResult<()>>;
+    /// Runs what rules make of an UPDATE or DELETE with parameters of some types, as a VOLATILE routine would. The change itself is
+    /// replaced by a query, whose rows it answers, or by nothing.
+    fn run_rules<'s>(
+        &'s mut self,
+        change: (&'s str, &'s [Oid]),
+        in_its_place: &'s (dyn Fn(Statement) -> Option<Statement> + Sync),
+        params: &'s [Datum],
+    ) -> Deep<'s, SqlResult<Executed>>;
     /// Writes the rows of the INSERTs that triggers after rows have deferred, if there are some. Its error precedes any other.
     fn finish_inserts(&mut self) -> Option<BoxFuture<'_, SqlResult<()>>>;
 

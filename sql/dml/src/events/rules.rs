@@ -3,11 +3,13 @@
 use access::rows::ForeignKey;
 use catalog::{ReferentialAction, RuleDescriptor, TriggerEvent};
 use functions::RunAs;
+use plan::{Expr, Statement};
+use results::Executed;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, quote::quote_identifier};
 
 use super::{Event, actions::new_values, child_rows::Parent, fire::parent_row};
-use crate::{At, Host};
+use crate::{At, Host, queries::query_of};
 
 /// Running statements beyond which no further rule applies. A rule's statement may set off the same action again.
 const DEPTH_MAX: usize = 200;
@@ -19,10 +21,10 @@ pub(super) fn of<'r>(key: &'r ForeignKey, is_delete: bool, at: At<'r>) -> impl I
     rules.filter(move |rule| rule.event == event && rule.enabled.fires(at.eval.is_replica()))
 }
 
-/// Runs the statements of DO ALSO rules for the children of one parent, before these change.
+/// Runs the statements of rules for the children of one parent, before these change.
 ///
 /// # Errors
-/// 0A000 if a DO INSTEAD rule could leave a child without its parent.
+/// 0A000 if a DO INSTEAD rule would leave a child without its parent.
 #[boxed::future]
 pub(super) async fn apply(
     host: &mut dyn Host,
@@ -31,12 +33,10 @@ pub(super) async fn apply(
     at: At<'_>,
 ) -> SqlResult<()> {
     let table = key.defining_table(at.catalog());
-    if of(key, is_delete, at).any(|rule| rule.instead) {
+    if of(key, is_delete, at).any(RuleDescriptor::replaces) {
         let checked = host.storage(at).check_no_children(key, &parent_row(key, &event.values), false).await;
         return checked.map_err(|error| match error.state() {
-            SqlState::ForeignKeyViolation => {
-                SqlError::unsupported("a referential action on a table with a DO INSTEAD rule for it")
-            }
+            SqlState::ForeignKeyViolation => taken_over(),
             _ => error,
         });
     }
@@ -52,7 +52,31 @@ pub(super) async fn apply(
     let columns = key.columns.iter().chain(key.changed_columns(is_delete).iter().take(assigned.len()));
     let types: Vec<Oid> = columns.map(|column| key.child.columns[*column].sql_type.oid).collect();
     let _running = host.enter_trigger();
-    host.run_rules(&statement(key, is_delete, at), &types, &[parent.values, assigned].concat()).await
+    let (params, conditional) =
+        ([parent.values, assigned].concat(), of(key, is_delete, at).filter(|rule| rule.instead).count());
+    let in_its_place = |change| (conditional > 0).then(|| rows_left(change, conditional)).flatten();
+    let ran = host.run_rules((&statement(key, is_delete, at), &types), &in_its_place, &params).await?;
+    let (Executed::Rows { mut rows, .. }, 1..) = (ran, conditional) else { return Ok(()) };
+    if rows.next().await?.is_some_and(|batch| batch.rows() > 0) { Err(taken_over()) } else { Ok(()) }
+}
+
+fn taken_over() -> SqlError {
+    SqlError::unsupported("a DO INSTEAD rule for the rows of a referential action")
+}
+
+/// The query for the rows that a change leaves to so many conditional rules, whose negated conditions end its own.
+fn rows_left(mut change: Statement, conditional: usize) -> Option<Statement> {
+    let condition = match &mut change {
+        Statement::Update(update) => &mut update.condition,
+        Statement::Delete(delete) => &mut delete.condition,
+        _ => unreachable!("an action updates or deletes"),
+    };
+    let Some(Expr::And(parts)) = condition else {
+        unreachable!("the conditions of rules stand beside those of the key")
+    };
+    let input = Box::new(Expr::And(parts.split_off(parts.len() - conditional)));
+    parts.push(Expr::IsBool { input, expected: Some(true), negated: true });
+    query_of(&change).map(|query| Statement::Query(Box::new(query)))
 }
 
 fn deletes(key: &ForeignKey, is_delete: bool) -> bool {

@@ -12,7 +12,7 @@ use functions::{InTrigger, Restriction, RunAs, host::Routines};
 use futures::future::BoxFuture;
 use plan::{Expr, Query, Statement, TableScan};
 use query::{Frozen, QueryEngine, RunContext, interpreter::RowPlan};
-use results::{RowStream, Served};
+use results::{Executed, RowStream, Served};
 use settings::RoleSwitch;
 use sql_error::{SqlError, SqlResult};
 use triggers::Firing;
@@ -55,20 +55,26 @@ impl Host for Session {
         Box::pin(self.call_trigger(firing))
     }
 
-    fn run_rules<'s>(&'s mut self, change: &'s str, types: &'s [Oid], params: &'s [Datum]) -> Deep<'s, SqlResult<()>> {
+    fn run_rules<'s>(
+        &'s mut self,
+        (change, types): (&'s str, &'s [Oid]),
+        in_its_place: &'s (dyn Fn(Statement) -> Option<Statement> + Sync),
+        params: &'s [Datum],
+    ) -> Deep<'s, SqlResult<Executed>> {
         Deep::new(async move {
             let tree = parser::parse(change)?.pop().ok_or_else(|| SqlError::internal("a statement without text"))?;
             let snapshot = self.state.snapshot().await?;
             let mut plan = self.state.plan(&tree, types, snapshot)?;
-            let Statement::Rewritten(rewritten) = &mut plan.statement else { return Ok(()) };
+            let Statement::Rewritten(rewritten) = &mut plan.statement else { return Ok(Executed::Empty) };
             if let Some(own) = rewritten.answers.take() {
-                rewritten.parts.remove(own);
+                let query = in_its_place(rewritten.parts.remove(own));
+                rewritten.parts.extend(query);
             }
             let (running, frozen) = (self.txn().interrupt(), self.frozen.take());
             let ran = self.run_inside(&Arc::new(plan), params).await;
             self.txn().resume(running);
             self.frozen = frozen;
-            ran.map(drop)
+            ran
         })
     }
 
