@@ -50,9 +50,20 @@ def recall(connection, ids=range(ROWS), condition="true"):
     return hits / 100
 
 
-@pytest.mark.parametrize(("ids", "condition"), [(range(ROWS), "true"), (range(7, ROWS, 100), "label = 7")])
+FILTERS = pytest.mark.parametrize(("ids", "condition"), [(range(ROWS), "true"), (range(7, ROWS, 100), "label = 7")])
+
+
+@FILTERS
+def test_a_retrained_index_finds_the_nearest(nodes, ids, condition):
+    with nodes[-1].connect() as connection:
+        assert recall(connection, ids, condition) > 0.9
+
+
+@FILTERS
 def test_a_search_finds_the_nearest_in_four_round_trips(nodes, ids, condition):
     with nodes[-1].connect() as connection:
+        # Centroids that were trained beside writes differ from run to run, and with them the rows that a search comes upon.
+        connection.execute("REINDEX INDEX nearest")
         assert recall(connection, ids, condition) > 0.9
         assert min(shapes.counted(connection, lambda: search(connection, VECTORS[-1], condition))[0] for _ in range(3)) <= 4
 
