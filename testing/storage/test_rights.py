@@ -99,7 +99,7 @@ DIFFERENCES: dict[str, dict[str, str | None]] = {
     # All rows are written, not only those that differ.
     "REFRESH MATERIALIZED VIEW CONCURRENTLY": {"index": "owner"},
     # The column is filled by an UPDATE, not by a rewrite.
-    "ALTER TABLE t ADD late": dict.fromkeys(INDEXES) | {"check": "postgres", "generated": "postgres"},
+    "ALTER TABLE t ADD late": dict.fromkeys(INDEXES) | {"check": "postgres"},
 }
 
 
