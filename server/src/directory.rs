@@ -261,7 +261,7 @@ mod tests {
     fn other_formats_and_foreign_directories_are_refused() {
         let parent = tempfile::tempdir().expect("a temporary directory");
         for (content, known) in
-            [("2\n", true), ("1\n", false), ("4\n", true), ("5\n", false), ("", false), ("\u{0}", false)]
+            [("2\n", true), ("1\n", false), ("4\n", true), ("5\n", true), ("6\n", false), ("", false), ("\u{0}", false)]
         {
             fs::write(parent.path().join(FORMAT_FILE), content).expect("written");
             let opened = DataDirectory::open(parent.path());
