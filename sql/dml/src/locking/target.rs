@@ -10,7 +10,7 @@ use std::sync::Arc;
 use access::{
     eval,
     paths::{Answered, Indexed, Path, Paths, Point},
-    rows::{Latest, expand_locked, expand_seen, lock_latest, lock_same_row, try_expand_seen, yield_point},
+    rows::{Latest, PartDecoder, expand_locked, expand_seen, lock_latest, lock_same_row, try_expand_seen, yield_point},
 };
 use bytes::Bytes;
 use catalog::{
@@ -40,6 +40,8 @@ pub struct TargetPlan {
     /// The whole condition, over the table's row.
     pub(crate) condition: Option<Expr>,
     decoder: RowDecoder,
+    /// Its rows are deleted, and nobody reads more of them than the wanted columns.
+    pub(crate) discards_rows: bool,
 }
 
 /// How rows are locked.
@@ -83,13 +85,25 @@ type ChangesKey<'c> = &'c (dyn Fn(&[Datum]) -> SqlResult<bool> + Sync);
 pub(crate) type Candidate = kv::KeyValue;
 
 impl TargetPlan {
+    /// A locked row. One that is damaged in a column which is not wanted can still be deleted, as `sharddb check` advises.
+    fn row(&self, wanted: &[ColumnId], key: Bytes, value: &[u8]) -> SqlResult<StoredRow> {
+        let values = match self.decoder.decode_unread(value) {
+            Err(error) if self.discards_rows && error.state() == SqlState::DataCorrupted => {
+                let positions = wanted.iter().filter_map(|column| self.table.position(*column));
+                PartDecoder::new(&self.table, positions)?.decode(value)?.to_vec()
+            }
+            values => values?,
+        };
+        Ok(StoredRow { key, values, writer: writer_of(value)? })
+    }
+
     pub fn new(scan: &TableScan, condition: Option<&Expr>) -> SqlResult<Self> {
         let table = Arc::clone(&scan.table);
         let condition = condition.map(plan::in_order);
         let (indexed, decoder) = (Indexed::of(scan), RowDecoder::all(&table)?);
         let (point, residual) = condition.as_ref().and_then(|condition| Point::of(indexed, condition)).unzip();
         let paths = Paths::new(indexed, &condition.iter().flat_map(demands).collect::<Vec<_>>(), &[]);
-        Ok(Self { table, point, residual: residual.flatten(), paths, condition, decoder })
+        Ok(Self { table, point, residual: residual.flatten(), paths, condition, decoder, discards_rows: false })
     }
 
     /// The columns at some positions, and those that the condition reads.
@@ -229,8 +243,7 @@ impl Dml<'_> {
             (self.txn.prior_locks([key], lock.mode), kv::RowLock { wait: WaitPolicy::Skip, ..self.row_lock(lock) });
         let found = self.txn.lock(std::slice::from_ref(key), at_once).await?.swap_remove(0);
         if let Some(value) = found.value.filter(|_| !found.newer_than_snapshot) {
-            let row =
-                StoredRow::decode(&plan.decoder, key.clone(), &expand_locked(self.txn, key, value, wanted).await?)?;
+            let row = plan.row(wanted, key.clone(), &expand_locked(self.txn, key, value, wanted).await?)?;
             if self.holds(plan.residual.as_ref(), &row.values)? {
                 self.txn.note_key_read(key);
                 return Ok(Some(row));
@@ -336,7 +349,7 @@ impl Dml<'_> {
             let row = match &found.value {
                 Some(value) => {
                     let expanded = expand_locked(self.txn, &key, value.clone(), wanted).await?;
-                    Some(StoredRow::decode(&plan.decoder, key.clone(), &expanded)?)
+                    Some(plan.row(wanted, key.clone(), &expanded)?)
                 }
                 None => None,
             };

@@ -116,7 +116,7 @@ impl ScanSource {
 }
 
 impl Scan {
-    fn new(plan: &ChangePlan, holder: Holder, rows: TargetPlan) -> Self {
+    fn new(plan: &ChangePlan, holder: Holder, mut rows: TargetPlan) -> Self {
         let (action, table) = (&plan.actions[0], plan.target.table(holder));
         let (descriptor, is_update) = (table.descriptor(), action.event == TriggerEvent::Update);
         let changed = if is_update {
@@ -144,6 +144,7 @@ impl Scan {
         if !is_update || key_assignments.iter().any(|(_, value)| is_volatile(value)) {
             (lock, key_assignments) = (LockMode::Update, Vec::new());
         }
+        rows.discards_rows = !is_update && !descriptor.journaled;
         let runs_code = plan.traits.effects.runs;
         let order = match () {
             () if touches(descriptor.primary()) => Order::LockFirst,
