@@ -2,7 +2,7 @@
 
 use catalog::{RuleDescriptor, TriggerEnabled, TriggerEvent};
 
-use crate::{QualifiedName, Statement};
+use crate::{CursorName, QualifiedName, Statement, TableScan};
 
 /// CREATE RULE.
 #[derive(Clone, Debug)]
@@ -35,6 +35,15 @@ pub struct Rewritten {
     pub answers: Option<usize>,
     /// What the statement was.
     pub event: TriggerEvent,
+    /// Its WHERE CURRENT OF, and its target.
+    pub cursor: Option<(CursorName, TableScan)>,
+}
+
+impl Rewritten {
+    /// The first WITH query of a rule's statement: the rows that the change is about. Its own WITH is that of the change.
+    pub const ROWS: &str = "*rule";
+    /// With a cursor that WITH ends with this query, which stands for the cursor's row until its statement begins.
+    pub const CURSOR_ROW: &str = "*cursor";
 }
 
 /// What becomes of a rule.

@@ -33,7 +33,9 @@ impl Changes<'_> {
             }
             None => return Err(self.draft.undefined_relation(name)),
         };
-        self.check_not_waiting(&table, "ALTER TABLE")?;
+        if !matches!(actions, [AlterTable::RenameColumn { .. } | AlterTable::RenameConstraint { .. }]) {
+            self.check_not_waiting(&table, "ALTER TABLE")?;
+        }
         match actions {
             [AlterTable::SplitAt(rows)] => return self.split_at(&table, rows).await,
             [AlterTable::Reshard(options)] => return self.reshard(&table, options, only).await,

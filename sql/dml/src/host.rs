@@ -16,7 +16,7 @@ use functions::{EvalContext, InTrigger, Restriction, RunAs};
 use futures::future::BoxFuture;
 use plan::{Expr, Query, Statement, TableScan};
 use query::{Frozen, QueryEngine, interpreter::KeptRowPlan};
-use results::{Executed, RowStream, Served};
+use results::{RowStream, Served};
 use settings::RoleSwitch;
 use sql_error::SqlResult;
 use triggers::Firing;
@@ -44,14 +44,15 @@ pub trait Host: Queries + Roles {
     /// return one that counts.
     fn fire<'s>(&'s mut self, firing: &'s Firing<'s>) -> BoxFuture<'s, SqlResult<Datum>>;
 
-    /// Runs what rules make of an UPDATE or DELETE with parameters of some types, as a VOLATILE routine would. The change itself is
-    /// replaced by a query, whose rows it answers, or by nothing.
-    fn run_rules<'s>(
-        &'s mut self,
-        change: (&'s str, &'s [Oid]),
-        in_its_place: &'s (dyn Fn(Statement) -> Option<Statement> + Sync),
-        params: &'s [Datum],
-    ) -> Deep<'s, SqlResult<Executed>>;
+    /// Binds a change with parameters of some types, checks the privileges that it needs, and locks its relations.
+    fn bind<'s>(&'s mut self, change: &'s str, types: &'s [Oid]) -> Deep<'s, SqlResult<Statement>>;
+
+    /// Carries out a NOTIFY.
+    fn notify(&mut self, statement: &Statement) -> SqlResult<()>;
+
+    /// Whether a row's `xmin` is that of the open transaction or of one of its savepoints.
+    fn is_own_writer(&self, writer: u32) -> bool;
+
     /// Writes the rows of the INSERTs that triggers after rows have deferred, if there are some. Its error precedes any other.
     fn finish_inserts(&mut self) -> Option<BoxFuture<'_, SqlResult<()>>>;
 

@@ -30,4 +30,4 @@ pub use pipeline::{Prefetcher, Written};
 pub use planning::{ChangePlan, queries};
 pub use statement::{parts_of, run};
 pub use truncate::TruncateTriggers;
-pub use with::{WithPlan, with_placeholders};
+pub use with::{WithPlan, next_part, with_placeholders};

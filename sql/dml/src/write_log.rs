@@ -97,11 +97,6 @@ impl WriteLog {
         self.watches.truncate(id.0);
     }
 
-    /// How many running statements have a watch.
-    pub(crate) fn depth(&self) -> usize {
-        self.watches.len()
-    }
-
     pub(crate) fn watched_tables(&self) -> impl Iterator<Item = Oid> {
         self.watches.iter().flat_map(|watch| watch.tables.iter().copied())
     }

@@ -15,7 +15,7 @@ use super::{
     Kind,
     child_rows::{ChildRows, Parent},
     fire::{Window, finish_inserts, parent_row},
-    rules,
+    rules::{self, LeftToAction},
 };
 use crate::{
     At, ChangePlan, Host,
@@ -64,7 +64,8 @@ impl Window<'_> {
         // Those of the child table fire even if no row of it changes.
         let has_statement_triggers =
             key.defining_table(at.catalog()).triggers.iter().any(|trigger| !trigger.for_each_row);
-        if !has_statement_triggers && self.known_children(first).is_some_and(<[_]>::is_empty) {
+        let has_rules = rules::of(key, *is_delete, at).next().is_some();
+        if !has_statement_triggers && !has_rules && self.known_children(first).is_some_and(<[_]>::is_empty) {
             return Ok(first + 1);
         }
         finish_inserts(self.host).await?;
@@ -72,10 +73,10 @@ impl Window<'_> {
             Some(known) => known,
             None => ActionPlans::get(self.host, key, *is_delete, at).map(|plan| action.get_or_init(|| plan))?,
         };
-        let has_rules = rules::of(key, *is_delete, at).next().is_some();
-        if has_rules {
-            rules::apply(self.host, (key, *is_delete), &events[first], at).await?;
-        }
+        let left = match has_rules {
+            true => rules::apply(self.host, (key, *is_delete), &events[first], (at, self.scope)).await?,
+            false => None,
+        };
         let sets_default = key.action(*is_delete) == ReferentialAction::SetDefault;
         let is_unobserved =
             !plan.traits.is_row_by_row && !plan.traits.writes_first && !plan.traits.effects.reads_snapshot;
@@ -88,7 +89,7 @@ impl Window<'_> {
         }
         let current =
             self.children.as_ref().map(|known| known.unaffected_by(plan, *is_delete, &self.host.change_state().log));
-        self.change_children(key, (plan, *is_delete), first..end).await?;
+        self.change_children(key, (plan, *is_delete), first..end, left.as_ref()).await?;
         self.children
             .iter_mut()
             .zip(current)
@@ -105,13 +106,16 @@ impl Window<'_> {
         key: &ForeignKey,
         (plan, is_delete): (&ChangePlan, bool),
         wave: Range<usize>,
+        left: Option<&LeftToAction>,
     ) -> SqlResult<()> {
         let (user, catalog) = (self.at.eval, self.at.catalog());
         let owner = plan.table().owner;
         let is_role_seen = plan.runs_code()
+            || left.is_some()
             || (depends_on_role(plan, key, is_delete) && owner != self.host.current_role(Some(catalog)));
         let owner = is_role_seen.then(|| RunAs::ReferentialAction(owner).enter(catalog, user)).transpose()?;
-        let at = At { eval: owner.as_ref().map_or(user, |owner| &owner.eval), params: &[], ..self.at };
+        let params = left.map_or(&[][..], |left| &left.params);
+        let at = At { eval: owner.as_ref().map_or(user, |owner| &owner.eval), params, ..self.at };
         // PostgreSQL runs referential actions as triggers, and `pg_trigger_depth()` is how users tell them apart.
         let _running = self.host.enter_trigger();
         let (mut freeze, mut progress) = (Freeze::begin(self.host, plan.traits.visibility), Progress::default());
@@ -125,7 +129,7 @@ impl Window<'_> {
                 Parent::of(key, &self.events[number], known.and_then(|known| known.of(number, log)), user)
             });
             let parents: Vec<Parent> = parents.collect();
-            changed = drain(&mut pipeline, (key, is_delete), &parents).await;
+            changed = drain(&mut pipeline, (key, is_delete), &parents, left).await;
         }
         let changed = pipeline.end(changed).await;
         freeze.end(self.host, changed.is_ok());
@@ -158,6 +162,7 @@ async fn drain(
     pipeline: &mut Pipeline<'_>,
     (key, is_delete): (&ForeignKey, bool),
     parents: &[Parent],
+    left: Option<&LeftToAction>,
 ) -> SqlResult<()> {
     let (target, at) = (&pipeline.plan.target, pipeline.at);
     let holder = target
@@ -169,6 +174,11 @@ async fn drain(
         for (parent, rows) in found.into_iter().filter(|(_, rows)| !rows.is_empty()) {
             let values = new_values(key, is_delete, &parents[parent], at)?;
             for row in rows {
+                if let Some(left) = left
+                    && !pipeline.evaluator().holds(&left.condition, &target.named_row(holder, &row.values)).await?
+                {
+                    continue;
+                }
                 pipeline.push(Row { extra: values.clone(), ..Row::stored(holder, row) }).await?;
             }
         }

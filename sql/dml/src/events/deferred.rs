@@ -187,12 +187,20 @@ fn present(kind: &Arc<Kind>, at: At<'_>) -> SqlResult<Option<Arc<Kind>>> {
                 Some(Kind::Unique { table, index: *index, constraint: *constraint, queuer: *queuer })
             }
         },
-        Kind::Trigger { table, number, .. } => {
-            let own = table.triggers.list[*number].descriptor.oid;
-            let now = catalog.table(table.descriptor().oid);
-            return Ok(now
-                .is_some_and(|now| now.triggers.iter().any(|trigger| trigger.oid == own))
-                .then(|| Arc::clone(kind)));
+        Kind::Trigger { table, number, event, queuer, changes } => {
+            let own = &table.triggers.list[*number];
+            let is_own = |trigger: &catalog::TriggerDescriptor| trigger.oid == own.descriptor.oid;
+            let now = catalog.table(table.descriptor().oid).filter(|now| now.triggers.iter().any(is_own));
+            let Some(now) = now else { return Ok(None) };
+            if is_current(table.descriptor()) && catalog.routine(own.routine.oid) == Some(&own.routine) {
+                return Ok(Some(Arc::clone(kind)));
+            }
+            let table = Arc::new(Table::new(now, true, catalog, at.eval)?);
+            // One that the session's replication role has made inactive since then fires as it was.
+            let Some(number) = table.triggers.list.iter().position(|trigger| is_own(&trigger.descriptor)) else {
+                return Ok(Some(Arc::clone(kind)));
+            };
+            Some(Kind::Trigger { table, number, event: *event, queuer: *queuer, changes: *changes })
         }
     };
     Ok(rebound.map(Arc::new))

@@ -256,7 +256,14 @@ impl Enqueuer<'_> {
             .action_of
             .as_ref()
             .is_some_and(|own| own.defined_as() == key.defined_as() && own.on_update == ReferentialAction::Cascade);
-        if !key.needs_check(new, (row.step == Step::Update && !is_cascaded).then_some(&row.old)) {
+        let mut old = (row.step == Step::Update && !is_cascaded).then_some(&row.old[..]);
+        // As in PostgreSQL, the transaction's own row waits to be checked whatever has changed, and keeps DDL off its table.
+        if self.host.change_state().deferred.defers(Some((key.oid, key.deferrable)))
+            && self.host.is_own_writer(row.writer)
+        {
+            old = None;
+        }
+        if !key.needs_check(new, old) {
             return Ok(());
         }
         let (mut dml, mut stamp) = (self.host.storage(self.at), 0);

@@ -4,15 +4,11 @@ use access::rows::ForeignKey;
 use catalog::{ReferentialAction, RuleDescriptor, TriggerEvent};
 use functions::RunAs;
 use plan::{Expr, Statement};
-use results::Executed;
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::{Oid, quote::quote_identifier};
+use types::{Datum, Oid, quote::quote_identifier};
 
 use super::{Event, actions::new_values, child_rows::Parent, fire::parent_row};
-use crate::{At, Host, queries::query_of};
-
-/// Running statements beyond which no further rule applies. A rule's statement may set off the same action again.
-const DEPTH_MAX: usize = 200;
+use crate::{At, Host, planning::Exprs, statement::Scope, with::run_among_events};
 
 /// The active rules for an action's change.
 pub(super) fn of<'r>(key: &'r ForeignKey, is_delete: bool, at: At<'r>) -> impl Iterator<Item = &'r RuleDescriptor> {
@@ -21,62 +17,76 @@ pub(super) fn of<'r>(key: &'r ForeignKey, is_delete: bool, at: At<'r>) -> impl I
     rules.filter(move |rule| rule.event == event && rule.enabled.fires(at.eval.is_replica()))
 }
 
+/// What conditional DO INSTEAD rules leave to an action. The other children stay as they are, as in PostgreSQL.
+pub(super) struct LeftToAction {
+    /// Over a child's row.
+    pub(super) condition: Exprs,
+    pub(super) params: Vec<Datum>,
+}
+
 /// Runs the statements of rules for the children of one parent, before these change.
 ///
 /// # Errors
-/// 0A000 if a DO INSTEAD rule would leave a child without its parent.
+/// 0A000 if an unconditional DO INSTEAD rule would leave a child without its parent.
 #[boxed::future]
 pub(super) async fn apply(
     host: &mut dyn Host,
     (key, is_delete): (&ForeignKey, bool),
     event: &Event,
-    at: At<'_>,
-) -> SqlResult<()> {
+    (at, scope): (At<'_>, &mut Scope),
+) -> SqlResult<Option<LeftToAction>> {
     let table = key.defining_table(at.catalog());
     if of(key, is_delete, at).any(RuleDescriptor::replaces) {
         let checked = host.storage(at).check_no_children(key, &parent_row(key, &event.values), false).await;
-        return checked.map_err(|error| match error.state() {
-            SqlState::ForeignKeyViolation => taken_over(),
+        return checked.map(|()| None).map_err(|error| match error.state() {
+            SqlState::ForeignKeyViolation => {
+                SqlError::unsupported("an unconditional DO INSTEAD rule for the rows of a referential action")
+            }
             _ => error,
         });
     }
-    if host.change_state().log.depth() > DEPTH_MAX {
-        return Err(SqlError::new(
-            SqlState::StatementTooComplex,
-            "rules and referential actions are nested too deeply",
-        ));
-    }
-    let Some(parent) = Parent::of(key, event, None, at.eval) else { return Ok(()) };
+    let Some(parent) = Parent::of(key, event, None, at.eval) else { return Ok(None) };
     let owner = RunAs::ReferentialAction(table.owner).enter(at.catalog(), at.eval)?;
     let assigned = new_values(key, is_delete, &parent, At { eval: &owner.eval, ..at })?;
     let columns = key.columns.iter().chain(key.changed_columns(is_delete).iter().take(assigned.len()));
     let types: Vec<Oid> = columns.map(|column| key.child.columns[*column].sql_type.oid).collect();
-    let _running = host.enter_trigger();
-    let (params, conditional) =
-        ([parent.values, assigned].concat(), of(key, is_delete, at).filter(|rule| rule.instead).count());
-    let in_its_place = |change| (conditional > 0).then(|| rows_left(change, conditional)).flatten();
-    let ran = host.run_rules((&statement(key, is_delete, at), &types), &in_its_place, &params).await?;
-    let (Executed::Rows { mut rows, .. }, 1..) = (ran, conditional) else { return Ok(()) };
-    if rows.next().await?.is_some_and(|batch| batch.rows() > 0) { Err(taken_over()) } else { Ok(()) }
+    let (_running, params) = (host.enter_trigger(), [parent.values, assigned].concat());
+    let (own, mut statements) = match host.bind(&statement(key, is_delete, at), &types).await? {
+        Statement::Rewritten(mut rewritten) => {
+            let own = rewritten.answers.expect("no rule stands in the place of the action");
+            (rewritten.parts.remove(own), rewritten.parts)
+        }
+        own => (own, Vec::new()),
+    };
+    statements.reverse();
+    while let Some(statement) = statements.pop() {
+        match statement {
+            Statement::Rewritten(rewritten) => statements.extend(rewritten.parts.into_iter().rev()),
+            Statement::Notify { .. } => host.notify(&statement)?,
+            statement => {
+                // It may take long, and no event has come to the rows that are locked ahead.
+                kv::Prefetch::of(host.txn()).end().await;
+                let running = host.txn().interrupt();
+                let ran =
+                    run_among_events(host, &statement, At { eval: &owner.eval, params: &params, ..at }, scope).await;
+                host.txn().resume(running);
+                ran?;
+            }
+        }
+    }
+    Ok(negated_conditions(own).map(|condition| LeftToAction { condition: Exprs::one(condition), params }))
 }
 
-fn taken_over() -> SqlError {
-    SqlError::unsupported("a DO INSTEAD rule for the rows of a referential action")
-}
-
-/// The query for the rows that a change leaves to so many conditional rules, whose negated conditions end its own.
-fn rows_left(mut change: Statement, conditional: usize) -> Option<Statement> {
-    let condition = match &mut change {
-        Statement::Update(update) => &mut update.condition,
-        Statement::Delete(delete) => &mut delete.condition,
+/// The `condition IS NOT TRUE` that each conditional DO INSTEAD rule has added to the equations of an action's statement.
+fn negated_conditions(change: Statement) -> Option<Expr> {
+    let condition = match change {
+        Statement::Update(update) => update.condition,
+        Statement::Delete(delete) => delete.condition,
         _ => unreachable!("an action updates or deletes"),
     };
-    let Some(Expr::And(parts)) = condition else {
-        unreachable!("the conditions of rules stand beside those of the key")
-    };
-    let input = Box::new(Expr::And(parts.split_off(parts.len() - conditional)));
-    parts.push(Expr::IsBool { input, expected: Some(true), negated: true });
-    query_of(&change).map(|query| Statement::Query(Box::new(query)))
+    let Some(Expr::And(mut parts)) = condition else { return None };
+    parts.retain(|part| matches!(part, Expr::IsBool { expected: Some(true), negated: true, .. }));
+    (!parts.is_empty()).then_some(Expr::And(parts))
 }
 
 fn deletes(key: &ForeignKey, is_delete: bool) -> bool {

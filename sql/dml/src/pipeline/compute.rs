@@ -94,13 +94,13 @@ impl Pipeline<'_> {
         } else {
             vec![Datum::Null; plan.target.named.width()]
         };
-        // Only MERGE computes new values from what the source has, and only its RETURNING reads that.
+        // Only in MERGE the target's columns precede what the source has, and only its RETURNING reads that.
         let is_merge = plan.is_merge;
         if let Source::Values(rows) = &plan.source {
             self.evaluator().assign(&rows[row.number], &[], (&mut new, None)).await?;
         }
         if !action.computed.columns.is_empty() {
-            let input = if is_merge { row.input(&plan.target) } else { [][..].into() };
+            let input = if is_merge { row.input(&plan.target) } else { row.extra[..].into() };
             self.evaluator().assign(&action.computed, &input, (&mut new, None)).await?;
         }
         for (column, at) in action.given.iter().filter(|_| !action.is_given_whole) {

@@ -19,6 +19,7 @@ use super::{
     Action, Assignments, ChangePlan, Check, DoUpdate, Effects, Exprs, OnConflict, Output, Target, Traits, has_subquery,
     queries::{all_of, delete_query, source_query, update_query, with_default},
     traits::writes_first,
+    values::take_inserted_values,
 };
 use crate::source::{CursorSource, JoinedSource, QuerySource, ScanSource, Source};
 
@@ -224,7 +225,13 @@ impl Builder<'_> {
                 .collect()
         };
         plan.source = match rows {
-            None => Source::Query(QuerySource::new(source_query(insert)?, self.catalog)),
+            None => {
+                let mut insert = insert.clone();
+                if let InsertSource::Query(query) = &mut insert.source {
+                    take_inserted_values(&mut plan.actions[0], query);
+                }
+                Source::Query(QuerySource::new(source_query(&insert)?, self.catalog))
+            }
             Some(rows) => {
                 let mut action = Action::insert(insert);
                 // The values of a single row are computed between its defaults.
@@ -351,7 +358,7 @@ impl Builder<'_> {
         (plan.is_merge, plan.view_checks) = (true, view_checks(&merge.view_checks));
         plan.source = match merge.target.table.is_view() {
             true => Source::Query(QuerySource::new(query, self.catalog)),
-            false => Source::Joined(Box::new(JoinedSource::of_merge(query, &merge.target, self.catalog))),
+            false => Source::Joined(Box::new(JoinedSource::new(query, &merge.target, true, self.catalog))),
         };
         self.finish(plan, &merge.rows.ctes)
     }

@@ -9,6 +9,7 @@ pub mod queries;
 mod table;
 mod target;
 mod traits;
+mod values;
 
 use access::rows::ForeignKey;
 use catalog::{ColumnId, SystemColumns, TableDescriptor, TriggerEvent};

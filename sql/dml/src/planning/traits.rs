@@ -146,7 +146,7 @@ fn changes_parents(plan: &ChangePlan) -> bool {
 }
 
 /// Whether an expression's value depends on how many values the rows before have drawn.
-fn uses_sequence(expr: &Expr) -> bool {
+pub(super) fn uses_sequence(expr: &Expr) -> bool {
     let names = ["currval", "lastval", "nextval", "setval"];
     any(expr, &mut |node| matches!(node, Expr::Call { function, .. } if names.contains(&function.name)))
 }

@@ -30,7 +30,6 @@ pub(crate) struct JoinedSource {
     query: Query,
     target: TableScan,
     pub(super) effects: Effects,
-    is_merge: bool,
     /// Several of its rows may be about one row of the target.
     pub(crate) may_repeat: bool,
     kept: KeptPlans,
@@ -71,16 +70,12 @@ struct LockedRow {
 impl JoinedSource {
     pub(crate) fn new(mut query: Query, target: &TableScan, may_repeat: bool, catalog: &Catalog) -> Self {
         let (effects, target) = (Effects::of_query(&mut query, catalog), target.clone());
-        Self { query, target, effects, is_merge: false, may_repeat, kept: KeptPlans::default(), omitted: None }
-    }
-
-    pub(crate) fn of_merge(query: Query, target: &TableScan, catalog: &Catalog) -> Self {
-        Self { is_merge: true, ..Self::new(query, target, true, catalog) }
+        Self { query, target, effects, may_repeat, kept: KeptPlans::default(), omitted: None }
     }
 
     pub(super) fn prepare(&mut self, plan: &ChangePlan) -> SqlResult<()> {
         let (false, None, Relation::Project { exprs, .. }) =
-            (self.is_merge, &self.target.members, &mut self.query.body)
+            (plan.is_merge, &self.target.members, &mut self.query.body)
         else {
             return Ok(());
         };
@@ -98,8 +93,9 @@ impl JoinedSource {
     pub(super) async fn drain(&self, pipeline: &mut Pipeline<'_>) -> SqlResult<()> {
         let deletes = pipeline.plan.actions.iter().any(|action| action.event == TriggerEvent::Delete);
         let lock = LockRequest::waiting(if deletes { LockMode::Update } else { LockMode::NoKeyUpdate });
-        let locker = if self.is_merge { Locker::Merge } else { Locker::Change };
-        let reading = Reading::All(Some(&self.kept).filter(|_| !self.is_merge && self.target.members.is_none()));
+        let locker = if pipeline.plan.is_merge { Locker::Merge } else { Locker::Change };
+        let reading =
+            Reading::All(Some(&self.kept).filter(|_| !pipeline.plan.is_merge && self.target.members.is_none()));
         let (locks, reads_intents) = (vec![(vec![self.target.reference], lock)], pipeline.host.txn().is_large());
         let mut running =
             LockingQuery::start(pipeline.host, (&self.query, reading), (locker, locks), pipeline.at.params).await?;
@@ -140,7 +136,7 @@ impl JoinedSource {
             Order::Interleaved
         } else if pipeline.host.frozen().is_some() || running.calls_routines || may_change_key || would_see_changes() {
             Order::LockFirst
-        } else if reads_intents || plan.traits.effects.runs || self.is_merge {
+        } else if reads_intents || plan.traits.effects.runs || plan.is_merge {
             Order::FindFirst
         } else {
             Order::Pipelined
@@ -162,7 +158,7 @@ impl JoinedSource {
         for (values, version) in rows.into_iter().zip(versions) {
             let Some(mut values) = values else { continue };
             let key = values.pop().as_ref().and_then(key_in);
-            if key.is_some() || self.is_merge {
+            if key.is_some() || pipeline.plan.is_merge {
                 let writer = version.as_deref().map_or(Ok(0), writer_of)?;
                 locked.push(LockedRow { key, values, writer, version: version.filter(|_| keeps_version) });
             }

@@ -5,21 +5,24 @@
 //! * A stored row that it yields is locked, and has the values of its newest version unless the write log knows of a later one.
 
 mod candidates;
+mod cursor;
 mod joined;
 mod scan;
 
 use access::rows::yield_point;
-use catalog::{Catalog, system_column::WrittenRow};
-use plan::{CursorName, Query, TableScan};
-use proto::kv::LockMode;
+use catalog::Catalog;
+use plan::Query;
 use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
-pub(crate) use self::{joined::JoinedSource, scan::ScanSource};
+pub(crate) use self::{
+    cursor::{CursorSource, row_under},
+    joined::JoinedSource,
+    scan::ScanSource,
+};
 use crate::{
     ChangePlan, Opening,
-    host::{all_rows, next_rows, types_of},
-    locking::StoredRow,
+    host::{next_rows, types_of},
     pipeline::{Pipeline, Row},
     planning::{Assignments, Effects, Exprs},
 };
@@ -44,16 +47,6 @@ pub(crate) enum Source {
 pub(crate) struct QuerySource {
     query: Box<Query>,
     effects: Effects,
-}
-
-#[derive(Debug)]
-pub(crate) struct CursorSource {
-    pub(crate) name: CursorName,
-    pub(crate) scan: TableScan,
-    /// FROM or USING. Its first row is the one that counts.
-    pub(crate) from: Option<QuerySource>,
-    /// That of the policies.
-    pub(crate) condition: Option<Exprs>,
 }
 
 impl Source {
@@ -152,38 +145,5 @@ impl QuerySource {
             }
         }
         Ok(())
-    }
-}
-
-impl CursorSource {
-    #[boxed::future]
-    async fn drain(&self, pipeline: &mut Pipeline<'_>) -> SqlResult<()> {
-        let (plan, at) = (pipeline.plan, pipeline.at);
-        let name: &str = match self.name.variable.and_then(|variable| at.params.get(variable)) {
-            Some(Datum::Text(name)) => name,
-            _ => &self.name.written,
-        };
-        let Some(key) = pipeline.host.cursor_key(name, &self.scan, at.catalog())? else { return Ok(()) };
-        let joined = match &self.from {
-            Some(from) => all_rows(pipeline.host, &from.query, at.params).await?.into_iter().next(),
-            None => Some(Vec::new()),
-        };
-        let Some(joined) = joined else { return Ok(()) };
-        let holder = plan.target.holder_of(&key)?;
-        let table = plan.target.bind(holder, at.catalog(), at.eval)?;
-        let mut dml = pipeline.storage();
-        let locked = dml.write_env().lock(std::slice::from_ref(&key), LockMode::Update).await?.swap_remove(0);
-        dml.check_serializable(locked.newer_than_snapshot, false)?;
-        let Some(value) = locked.value else { return Ok(()) };
-        let stored = StoredRow::read(dml.txn, &table.decoder, key, value).await?;
-        let written =
-            WrittenRow { table: table.descriptor().oid, key: &stored.key, writer: stored.writer, was_there: false };
-        let row = Row { extra: [plan.system.values(&written), joined].concat(), ..Row::stored(holder, stored) };
-        if let Some(condition) = &self.condition
-            && !pipeline.evaluator().holds(condition, &row.input(&plan.target)).await?
-        {
-            return Ok(());
-        }
-        pipeline.push(row).await
     }
 }

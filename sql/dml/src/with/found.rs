@@ -1,8 +1,10 @@
 //! The rows of WITH queries that have run, in the place of these queries.
 
-use plan::{Cte, Expr, Field, Query, Relation, Statement, WithChanges};
+use plan::{Cte, Expr, Field, Query, Relation, Rewritten, Statement, WithChanges};
 use sql_error::{SqlError, SqlResult};
 use types::Datum;
+
+use crate::{At, Host, source::row_under};
 
 /// Rows of a change that has run, by its position in the WITH.
 pub(super) type Found = Vec<(usize, Vec<Vec<Datum>>)>;
@@ -49,6 +51,36 @@ pub(super) fn fill(statement: &mut Statement, found: &Found, rules: usize) -> Sq
         }
     }
     Ok(())
+}
+
+/// One of the statements that rules have made, ready to begin: with WHERE CURRENT OF, it has the cursor's row as that is now.
+#[boxed::future]
+pub async fn next_part(host: &mut dyn Host, rewritten: &Rewritten, part: usize, at: At<'_>) -> SqlResult<Statement> {
+    let mut part = rewritten.parts[part].clone();
+    if let Some((name, scan)) = &rewritten.cursor {
+        let rows = Vec::from_iter(row_under(host, (name, scan), at).await?);
+        fill_cursor_row(&mut part, &rows);
+    }
+    Ok(part)
+}
+
+fn fill_cursor_row(statement: &mut Statement, rows: &[Vec<Datum>]) {
+    fn in_rule_rows(ctes: &mut [Cte], rows: &[Vec<Datum>]) {
+        let Some(first) = ctes.first_mut().filter(|first| first.name == Rewritten::ROWS) else { return };
+        match first.query.ctes.last_mut().filter(|last| last.name == Rewritten::CURSOR_ROW) {
+            Some(last) => last.query.body = values(rows.to_vec(), &last.fields),
+            // The rows of a rule for another rule's statement.
+            None => in_rule_rows(&mut first.query.ctes, rows),
+        }
+    }
+    match statement {
+        Statement::WithChanges(with) => {
+            with.changes.iter_mut().for_each(|(_, change)| fill_cursor_row(change, rows));
+            fill_cursor_row(&mut with.main, rows);
+        }
+        Statement::Rewritten(rewritten) => rewritten.parts.iter_mut().for_each(|part| fill_cursor_row(part, rows)),
+        statement => ctes_of(statement).into_iter().for_each(|ctes| in_rule_rows(ctes, rows)),
+    }
 }
 
 /// For EXPLAIN, which runs no change: the parts of a statement with a row of NULLs for what each change returns.

@@ -18,7 +18,7 @@ use settings::{Shortcut, Shortcuts};
 use sql_error::{SqlError, SqlResult};
 use types::Oid;
 
-pub use self::found::with_placeholders;
+pub use self::found::{next_part, with_placeholders};
 use self::{
     dequeue::Dequeue,
     found::{Found, fill},
@@ -56,7 +56,7 @@ impl WithPlan {
             Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_) | Statement::Merge(_)
         );
         if !matches!(statement, Statement::WithChanges(_))
-            && (!is_change || shared::positions(&[], statement).is_empty())
+            && (!is_change || shared::positions((&[], &[]), statement).is_empty())
         {
             return None;
         }
@@ -64,9 +64,11 @@ impl WithPlan {
         let is_dequeue = Dequeue::of(statement).is_some_and(|dequeue| {
             let Statement::WithChanges(with) = statement else { return false };
             let writes = Effects::of_query(&mut dequeue.locking.clone(), catalog).sees_writes;
-            !writes && shortcuts.allow(Shortcut::Dequeue) && shared::positions(&with.changes, &with.main).is_empty()
+            !writes
+                && shortcuts.allow(Shortcut::Dequeue)
+                && shared::positions((&with.changes, &with.unread), &with.main).is_empty()
         });
-        let tables = parts_of(statement).into_iter().flat_map(changed_tables).collect();
+        let tables = tables_of(statement);
         Some(Self { shortcuts, tables, is_dequeue, locking: KeptPlans::default(), for_row: OnceLock::new() })
     }
 
@@ -84,12 +86,10 @@ impl WithPlan {
             kv::Prefetch::of(host.txn()).end().await;
             return answer;
         }
-        let freeze = Freeze::begin(host, Visibility::Hidden);
         let watch = host.change_state().log.watch(Arc::clone(&self.tables), Recording::All);
         let mut scope = Scope { events: EventQueue::new(self.shortcuts), watch: Some(watch) };
         let answer =
             Parts { host, at, scope: &mut scope, only_locks: self.tables.is_empty() }.run(statement, fields).await;
-        freeze.end(host, answer.is_ok());
         scope.end(host, at, answer).await
     }
 
@@ -120,6 +120,22 @@ impl WithPlan {
     }
 }
 
+/// Runs a change or a query while the events of another statement fire. Its own events join these.
+#[boxed::future]
+pub(crate) async fn run_among_events(
+    host: &mut dyn Host,
+    statement: &Statement,
+    at: At<'_>,
+    scope: &mut Scope,
+) -> SqlResult<()> {
+    let watch = host.change_state().log.watch(tables_of(statement), Recording::All);
+    scope.watch = Some(watch);
+    let answer = Parts { host, at, scope, only_locks: false }.run(statement, None).await;
+    scope.watch = None;
+    host.change_state().log.end(watch);
+    answer.map(drop)
+}
+
 /// A statement of several parts under way.
 struct Parts<'p> {
     host: &'p mut dyn Host,
@@ -131,6 +147,13 @@ struct Parts<'p> {
 
 impl Parts<'_> {
     async fn run(&mut self, statement: &Statement, fields: Option<&Arc<[Field]>>) -> SqlResult<Executed> {
+        let freeze = Freeze::begin(self.host, Visibility::Hidden);
+        let answer = self.run_frozen(statement, fields).await;
+        freeze.end(self.host, answer.is_ok());
+        answer
+    }
+
+    async fn run_frozen(&mut self, statement: &Statement, fields: Option<&Arc<[Field]>>) -> SqlResult<Executed> {
         self.begin_all(statement).await?;
         let (main, later) = self.run_with(statement.clone()).await?;
         let silenced = silenced(statement).map(CommandTag::none_changed);
@@ -192,8 +215,8 @@ impl Parts<'_> {
         loop {
             let with = match statement {
                 Statement::WithChanges(with) => *with,
-                Statement::Rewritten(mut rewritten) if rewritten.parts.len() == 1 => {
-                    statement = rewritten.parts.swap_remove(0);
+                Statement::Rewritten(rewritten) if rewritten.parts.len() == 1 => {
+                    statement = next_part(self.host, &rewritten, 0, self.at).await?;
                     continue;
                 }
                 main => WithChanges { changes: Vec::new(), unread: Vec::new(), main },
@@ -208,7 +231,7 @@ impl Parts<'_> {
     }
 
     async fn run_read(&mut self, with: WithChanges, later: &mut Vec<Statement>) -> SqlResult<Statement> {
-        let shared = shared::positions(&with.changes, &with.main)
+        let shared = shared::positions((&with.changes, &with.unread), &with.main)
             .into_iter()
             .filter_map(|at| Some((at, shared::reader(&with.main, at)?)));
         let shared: Vec<(usize, Statement)> = shared.collect();
@@ -271,9 +294,13 @@ fn target_of(statement: &Statement) -> Option<(&Arc<catalog::TableDescriptor>, O
     }
 }
 
-fn changed_tables(statement: &Statement) -> Vec<Oid> {
-    let Some((table, members)) = target_of(statement) else { return Vec::new() };
-    members.iter().flat_map(|members| &members.tables).map(|member| member.table.oid).chain([table.oid]).collect()
+/// Those that any part of a statement changes.
+fn tables_of(statement: &Statement) -> Arc<[Oid]> {
+    let targets = parts_of(statement).into_iter().filter_map(target_of);
+    let tables = targets.flat_map(|(table, members)| {
+        members.into_iter().flat_map(|members| &members.tables).map(|member| member.table.oid).chain([table.oid])
+    });
+    tables.collect()
 }
 
 /// Whether RETURNING may read a WITH query.

@@ -26,7 +26,7 @@ enum Reader {
 }
 
 /// The positions of those in the WITH of a statement that have to run ahead. `changes` stand in that WITH too.
-pub(super) fn positions(changes: &[(usize, Statement)], main: &Statement) -> Vec<usize> {
+pub(super) fn positions((changes, unread): (&[(usize, Statement)], &[usize]), main: &Statement) -> Vec<usize> {
     let ctes = with_of(main);
     if ctes.len() == changes.len() || (changes.is_empty() && stage_exprs(main).is_empty()) {
         return Vec::new();
@@ -46,7 +46,12 @@ pub(super) fn positions(changes: &[(usize, Statement)], main: &Statement) -> Vec
     let mut shared = Vec::new();
     for (at, cte) in ctes.iter().enumerate().rev().filter(|(at, _)| changes.iter().all(|(change, _)| change != at)) {
         let mut own = std::mem::take(&mut readers[at]);
-        if (own.len() > 1 || own.contains(&Reader::Many)) && !is_repeatable(cte) {
+        // One that is volatile keeps its place among the changes that run ahead of its reader.
+        let is_overtaken = changes.iter().any(|(change, _)| {
+            at < *change && !unread.contains(change) && own.last().is_some_and(|last| *last > Reader::Part(*change))
+        });
+        if ((own.len() > 1 || own.contains(&Reader::Many)) && !is_repeatable(cte)) || (is_overtaken && is_volatile(cte))
+        {
             shared.push(at);
             own = BTreeSet::from([Reader::Part(at)]);
         }
@@ -150,15 +155,23 @@ fn is_repeatable(cte: &Cte) -> bool {
                 | Relation::ProjectSet { .. }
         );
     });
+    is_repeatable && !any_expr(cte, &|node| matches!(node, Expr::Routine(_))) && !is_volatile(cte)
+}
+
+fn is_volatile(cte: &Cte) -> bool {
+    any_expr(cte, &|node| match node {
+        Expr::Call { function, .. } => function.volatility == Volatility::Volatile,
+        Expr::Routine(call) => call.volatility() == Volatility::Volatile,
+        _ => false,
+    })
+}
+
+fn any_expr(cte: &Cte, test: &dyn Fn(&Expr) -> bool) -> bool {
+    let mut is_found = false;
     query_exprs_mut(&mut Query::clone(&cte.query), 0, &mut |expr, depth| {
-        walk_mut(expr, depth, &mut |node, _| {
-            is_repeatable &= match node {
-                Expr::Call { function, .. } => function.volatility != Volatility::Volatile,
-                other => !matches!(other, Expr::Routine(_)),
-            };
-        });
+        walk_mut(expr, depth, &mut |node, _| is_found |= test(node));
     });
-    is_repeatable
+    is_found
 }
 
 /// Visits every relation of a query, also those of its WITH queries and subqueries.

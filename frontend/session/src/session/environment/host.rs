@@ -1,7 +1,7 @@
 //! What SQL functions read of the session: catalog, settings, sequences.
 
 use std::{
-    collections::HashMap,
+    collections::{BTreeSet, HashMap},
     net::SocketAddr,
     sync::Arc,
     time::{Duration, Instant},
@@ -70,6 +70,8 @@ pub(crate) struct SessionHost {
     pub(crate) numbered: Mutex<Option<(i64, u64)>>,
     /// The numbers of the open savepoints, as far as anything was written behind them.
     savepoint_numbers: Mutex<Vec<Option<u64>>>,
+    /// All that the transaction's savepoints have drawn, as rows have them. Each is smaller than the write that it was drawn for.
+    pub(super) drawn_numbers: Mutex<BTreeSet<u32>>,
     /// The context of the running statement, for conditions of domains.
     pub(crate) eval: ArcSwapOption<EvalContext>,
     domains: Domains,
@@ -152,6 +154,7 @@ impl SessionHost {
             ends,
             numbered,
             savepoint_numbers,
+            drawn_numbers: Mutex::default(),
             eval,
             domains,
             computed,
@@ -609,7 +612,11 @@ impl Transactions for SessionHost {
         let whole = self.transaction_number(began, true)?;
         let mut open = self.savepoint_numbers.lock();
         let Some(innermost) = open.last_mut() else { return Ok(whole) };
-        Ok(Some(*innermost.get_or_insert_with(|| self.engine.new_transaction_number())))
+        Ok(Some(*innermost.get_or_insert_with(|| {
+            let number = self.engine.new_transaction_number();
+            self.drawn_numbers.lock().insert(number as u32);
+            number
+        })))
     }
 
     fn running_transactions(&self, transaction: i64, statement: i64) -> SqlResult<RunningTransactions> {

@@ -12,7 +12,7 @@ use functions::{InTrigger, Restriction, RunAs, host::Routines};
 use futures::future::BoxFuture;
 use plan::{Expr, Query, Statement, TableScan};
 use query::{Frozen, QueryEngine, RunContext, interpreter::RowPlan};
-use results::{Executed, RowStream, Served};
+use results::{RowStream, Served};
 use settings::RoleSwitch;
 use sql_error::{SqlError, SqlResult};
 use triggers::Firing;
@@ -55,27 +55,24 @@ impl Host for Session {
         Box::pin(self.call_trigger(firing))
     }
 
-    fn run_rules<'s>(
-        &'s mut self,
-        (change, types): (&'s str, &'s [Oid]),
-        in_its_place: &'s (dyn Fn(Statement) -> Option<Statement> + Sync),
-        params: &'s [Datum],
-    ) -> Deep<'s, SqlResult<Executed>> {
+    fn bind<'s>(&'s mut self, change: &'s str, types: &'s [Oid]) -> Deep<'s, SqlResult<Statement>> {
         Deep::new(async move {
             let tree = parser::parse(change)?.pop().ok_or_else(|| SqlError::internal("a statement without text"))?;
             let snapshot = self.state.snapshot().await?;
-            let mut plan = self.state.plan(&tree, types, snapshot)?;
-            let Statement::Rewritten(rewritten) = &mut plan.statement else { return Ok(Executed::Empty) };
-            if let Some(own) = rewritten.answers.take() {
-                let query = in_its_place(rewritten.parts.remove(own));
-                rewritten.parts.extend(query);
-            }
-            let (running, frozen) = (self.txn().interrupt(), self.frozen.take());
-            let ran = self.run_inside(&Arc::new(plan), params).await;
-            self.txn().resume(running);
-            self.frozen = frozen;
-            ran
+            let plan = self.state.plan(&tree, types, snapshot)?;
+            plan.check_allowed()?;
+            self.temporary.touch(&plan.statement);
+            self.lock_unchanged_relations(&plan).await?;
+            Ok(plan.statement)
         })
+    }
+
+    fn notify(&mut self, statement: &Statement) -> SqlResult<()> {
+        self.state.say(statement).map(drop)
+    }
+
+    fn is_own_writer(&self, writer: u32) -> bool {
+        self.state.host.is_own_number(writer)
     }
 
     fn finish_inserts(&mut self) -> Option<BoxFuture<'_, SqlResult<()>>> {

@@ -23,8 +23,9 @@ impl Session {
     ) -> SqlResult<Outcome> {
         let mut answer = Outcome::Command(CommandTag::none_changed(rewritten.event));
         let mut shown = None;
-        for (at, part) in rewritten.parts.iter().enumerate() {
-            let part = Arc::new(part_of(plan, part, eval)?);
+        for at in 0..rewritten.parts.len() {
+            let part = dml::next_part(self, rewritten, at, dml::At { snapshot: &plan.snapshot, eval, params }).await?;
+            let part = Arc::new(part_of(plan, &part, eval)?);
             let outcome = self.run_work_of(part, params.to_vec()).await?;
             if rewritten.answers == Some(at) {
                 answer = outcome;

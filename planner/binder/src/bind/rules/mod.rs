@@ -219,7 +219,7 @@ impl Binder<'_> {
     }
 
     fn rewritten(&mut self, ruled: &Ruled, change: &Change<'_>, with: Option<&ast::With>) -> SqlResult<Statement> {
-        let inherited = self.inherited.clone();
+        let (inherited, earlier_changes) = (self.inherited.clone(), self.changes.len());
         let bound = self.change_of_itself(ruled, change, with)?;
         let returning = returning_of(&bound).cloned();
         let found = rows::of(&bound)?;
@@ -241,6 +241,10 @@ impl Binder<'_> {
             }
         }
         self.inherited = inherited;
+        if !replaced {
+            // The change is bound once more, and the changes in its WITH with it.
+            self.changes.truncate(earlier_changes);
+        }
         let own = match replaced {
             true => {
                 self.inherited = crate::bind::changes::Inherited::default();
@@ -254,7 +258,14 @@ impl Binder<'_> {
             false if ruled.is_view => Some(self.change_below(change, with, Some(ruled.oid))?),
             false => Some(unless(self.plain_change(change, with)?, conditions)),
         };
-        combined(ruled, own, parts, returning)
+        match own {
+            Some(own) if parts.is_empty() => Ok(own),
+            own => {
+                let rewritten =
+                    Rewritten { cursor: rows::cursor_of(&bound), ..combined(ruled, own, parts, returning)? };
+                Ok(Statement::Rewritten(Box::new(rewritten)))
+            }
+        }
     }
 }
 
@@ -309,7 +320,6 @@ fn unless(mut change: Statement, conditions: Vec<Expr>) -> Statement {
             let rows = rows::given(insert, &conditions);
             let rest = conditions.into_iter().fold(rows, |rows, condition| narrowed(&rows, condition));
             insert.source = rows::source_of(rest, &insert.columns);
-            insert.ctes.clear();
         }
         Statement::Update(update) => {
             let width = update.target.fields.len();
@@ -400,7 +410,7 @@ fn combined(
     own: Option<Statement>,
     actions: Vec<(Statement, bool)>,
     returning: Option<Returning>,
-) -> SqlResult<Statement> {
+) -> SqlResult<Rewritten> {
     let counts = |(statement, instead): &(Statement, bool)| *instead && event_of(statement) == Some(ruled.event);
     let mut answers = actions.iter().rposition(counts);
     let mut parts: Vec<Statement> = actions.into_iter().map(|(statement, _)| statement).collect();
@@ -416,7 +426,7 @@ fn combined(
         parts.insert(place, own);
         answers = Some(place);
     }
-    Ok(Statement::Rewritten(Box::new(Rewritten { parts, answers, event: ruled.event })))
+    Ok(Rewritten { parts, answers, event: ruled.event, cursor: None })
 }
 
 /// Has the statement of a rule that returns the relation's rows answer what the change wants returned.

@@ -2,7 +2,7 @@
 
 use catalog::{ColumnId, NamedRelation};
 use plan::{
-    Expr, Field, Insert, InsertSource, JoinKind, Query, Relation, Statement, TableScan,
+    Cte, CursorName, Expr, Field, Insert, InsertSource, JoinKind, Query, Relation, Rewritten, Statement, TableScan,
     visit::{columns_of, remap_columns},
 };
 use resolver::names::table_fields;
@@ -11,12 +11,13 @@ use types::Oid;
 
 use crate::bind::{
     Binder,
+    changes::placeholder,
     from::Source,
     scope::{Clause, Scope, ScopeColumn, ScopeTable},
 };
 
 /// What the WITH query with the rows is called.
-pub(in crate::bind) const ROWS: &str = "*rule";
+pub(in crate::bind) const ROWS: &str = Rewritten::ROWS;
 
 /// How the statements of a rule know the rows.
 #[derive(Clone, Debug)]
@@ -35,7 +36,7 @@ pub(in crate::bind) struct RuleRows {
 pub(super) fn of(change: &Statement) -> SqlResult<Query> {
     match change {
         Statement::Insert(insert) => Ok(inserted(insert)),
-        Statement::Update(update) if update.cursor.is_none() => {
+        Statement::Update(update) => {
             let new = (0..update.target.fields.len()).map(|column| {
                 let assigned = update.assignments.iter().find(|(known, _)| *known == column);
                 match assigned.map(|(_, value)| value) {
@@ -45,14 +46,23 @@ pub(super) fn of(change: &Statement) -> SqlResult<Query> {
                 }
             });
             let source = (&update.target, update.view.as_deref(), update.from.as_ref());
-            let rows = found(source, update.condition.as_ref(), new.collect(), &update.ctes);
+            let rows = found(source, (update.condition.as_ref(), update.cursor.is_some()), new.collect(), &update.ctes);
             Ok(computed(rows, update.target.table.columns.len(), &update.generated))
         }
-        Statement::Delete(delete) if delete.cursor.is_none() => {
+        Statement::Delete(delete) => {
             let source = (&delete.target, delete.view.as_deref(), delete.using.as_ref());
-            Ok(found(source, delete.condition.as_ref(), Vec::new(), &delete.ctes))
+            Ok(found(source, (delete.condition.as_ref(), delete.cursor.is_some()), Vec::new(), &delete.ctes))
         }
-        _ => Err(SqlError::unsupported("WHERE CURRENT OF where a rule applies")),
+        _ => Err(SqlError::internal("a rule for a statement that changes nothing")),
+    }
+}
+
+/// The cursor of a change with WHERE CURRENT OF, and its target.
+pub(super) fn cursor_of(change: &Statement) -> Option<(CursorName, TableScan)> {
+    match change {
+        Statement::Update(update) => Some((update.cursor.clone()?, update.target.clone())),
+        Statement::Delete(delete) => Some((delete.cursor.clone()?, delete.target.clone())),
+        _ => None,
     }
 }
 
@@ -121,11 +131,15 @@ fn computed(rows: Query, first: usize, generated: &[(usize, Expr)]) -> Query {
 /// Rows that are there, with further values.
 fn found(
     (target, view, from): (&TableScan, Option<&Relation>, Option<&Relation>),
-    condition: Option<&Expr>,
+    (condition, has_cursor): (Option<&Expr>, bool),
     values: Vec<Expr>,
-    ctes: &[plan::Cte],
+    ctes: &[Cte],
 ) -> Query {
-    let mut body = view.cloned().unwrap_or_else(|| Relation::Scan(target.clone()));
+    let (mut body, mut ctes) = (view.cloned().unwrap_or_else(|| Relation::Scan(target.clone())), ctes.to_vec());
+    if has_cursor {
+        body = Relation::CteScan { depth: 0, index: ctes.len(), recursive: false, fields: target.fields.clone() };
+        ctes.push(placeholder(Rewritten::CURSOR_ROW, target.fields.clone()));
+    }
     if let Some(from) = from {
         let (left, right) = (Box::new(body), Box::new(from.clone()));
         body = Relation::Join { left, right, kind: JoinKind::Inner, on: None };
@@ -141,11 +155,17 @@ fn found(
         exprs.push(value);
     }
     let body = Relation::Project { input: Box::new(body), exprs, fields: fields.clone() };
-    Query { ctes: ctes.to_vec(), body, fields, locks: Vec::new(), shown: None }
+    Query { ctes, body, fields, locks: Vec::new(), shown: None }
 }
 
-/// Complete rows as the source of an INSERT into some columns.
-pub(super) fn source_of(rows: Query, columns: &[usize]) -> InsertSource {
+/// Complete rows as the source of an INSERT into some columns. The WITH stays the INSERT's, and that of the rows only refers to it.
+pub(super) fn source_of(mut rows: Query, columns: &[usize]) -> InsertSource {
+    for (index, cte) in rows.ctes.iter_mut().enumerate() {
+        // Past the WITH of this query and that of the rows.
+        let reference = Relation::CteScan { depth: 2, index, recursive: false, fields: cte.fields.clone() };
+        *cte = placeholder(&cte.name, cte.fields.clone());
+        cte.query.body = reference;
+    }
     let fields: Vec<Field> = columns.iter().map(|column| rows.fields[*column].clone()).collect();
     let exprs = columns.iter().map(|column| column_of(&rows.fields, *column)).collect();
     let body = Relation::Project { input: Box::new(rows.body), exprs, fields: fields.clone() };

@@ -38,7 +38,7 @@ pub(super) fn check_behind_with(rules: &[RuleDescriptor]) -> SqlResult<()> {
         }
     }
     let actions: usize = rules.iter().map(|rule| rule.actions.len()).sum();
-    match rules.iter().any(RuleDescriptor::replaces) && actions <= 1 {
+    match actions + usize::from(!rules.iter().any(RuleDescriptor::replaces)) <= 1 {
         true => Ok(()),
         false => Err(refused("WITH cannot be used in a query that is rewritten by rules into multiple queries")),
     }
@@ -62,8 +62,8 @@ fn inserts_query(text: &str) -> SqlResult<bool> {
 /// there are rows or not.
 pub(super) fn rows_for(text: &str, change: &Statement, rows: Query) -> Query {
     let all = match change {
-        Statement::Update(update) => update.condition.is_none() && update.from.is_none(),
-        Statement::Delete(delete) => delete.condition.is_none() && delete.using.is_none(),
+        Statement::Update(update) => update.condition.is_none() && update.cursor.is_none() && update.from.is_none(),
+        Statement::Delete(delete) => delete.condition.is_none() && delete.cursor.is_none() && delete.using.is_none(),
         _ => false,
     };
     if !all || mentions_row(text) {

@@ -1,0 +1,48 @@
+//! Values that the pipeline computes in the place of an INSERT's query.
+//!
+//! A query computes a batch of rows before the first of them enters the pipeline. That shows in the order in which a sequence is drawn
+//! from, and in which of two rows fails first if the query has sorted them.
+
+use optimizer::expr::is_leaky;
+use plan::{Expr, Query, Relation, visit, walk::needs_session};
+
+use super::{Action, Assignments, traits::uses_sequence};
+
+/// Has an action compute such values. The query answers what they are computed from instead.
+pub(super) fn take_inserted_values(action: &mut Action, query: &mut Query) {
+    let Relation::Project { input, exprs, fields } = &mut query.body else { return };
+    let (is_sorted, available) = (is_sorted(input), plan::fields_of(input));
+    let is_taken = |value: &Expr| !needs_session(value) && (uses_sequence(value) || (is_sorted && is_leaky(value)));
+    let (taken, given) = action.given.iter().partition::<Vec<(usize, usize)>, _>(|(_, at)| is_taken(&exprs[*at]));
+    if taken.is_empty() {
+        return;
+    }
+    let mut values = Vec::with_capacity(taken.len());
+    for (column, at) in taken {
+        let null = Expr::null(exprs[at].sql_type());
+        let mut value = std::mem::replace(&mut exprs[at], null);
+        let (read, end) = (visit::columns_of(&value), exprs.len());
+        exprs.extend(read.iter().map(|at| Expr::Column { index: *at, sql_type: available[*at].sql_type }));
+        fields.extend(read.iter().map(|at| available[*at].clone()));
+        visit::remap_columns(&mut value, &|at| end + read.partition_point(|known| *known < at));
+        values.push((column, value));
+    }
+    query.fields.clone_from(fields);
+    (action.given, action.is_given_whole) = (given, false);
+    // PostgreSQL merges a select list with the defaults, in the order of the columns, only if nothing in it is volatile.
+    let Assignments { columns, values: defaults } = std::mem::take(&mut action.computed);
+    let is_merged = !values.iter().any(|(_, value)| uses_sequence(value));
+    let all = values.into_iter().chain(columns.into_iter().zip(defaults.list));
+    action.computed = if is_merged { Assignments::by_column(all) } else { Assignments::new(all) };
+}
+
+fn is_sorted(rows: &Relation) -> bool {
+    match rows {
+        Relation::Sort { .. } => true,
+        Relation::Derived { query, .. } => is_sorted(&query.body),
+        Relation::Project { input, .. } | Relation::Filter { input, .. } | Relation::Limit { input, .. } => {
+            is_sorted(input)
+        }
+        _ => false,
+    }
+}
