@@ -4,8 +4,11 @@
 //! privileges and owners have rules of their own and check them where they are carried out. A statement
 //! that is not named here is refused, so that whoever adds one decides who may run it.
 
+use std::sync::Arc;
+
+use access::partitions::{referring_to, with_descendants};
 use catalog::{
-    Descriptor,
+    Descriptor, SequenceDescriptor,
     rights::{Privileges, Rights, denied, must_own},
 };
 use plan::{
@@ -92,7 +95,9 @@ impl Draft {
                 self.check_new(&rights, &index.table.schema)
             }
             Ddl::Reindex { target, name, .. } => self.check_reindex(&rights, *target, name),
-            Ddl::Truncate { tables, .. } => self.check_truncate(&rights, tables),
+            Ddl::Truncate { tables, restart_identity, cascade } => {
+                self.check_truncate(&rights, tables, *restart_identity, *cascade)
+            }
             Ddl::AlterType { name, .. } => self.check_owns_type(&rights, name),
             Ddl::DropTypes { names, .. } => names.iter().try_for_each(|name| self.check_owns_type(&rights, name)),
             Ddl::Statistics(change) => self.check_statistics(&rights, change),
@@ -274,9 +279,34 @@ impl Draft {
         }
     }
 
-    fn check_truncate(&self, rights: &Rights<'_>, tables: &[(Oid, bool)]) -> SqlResult<()> {
-        let tables = tables.iter().filter_map(|(table, _)| self.catalog.get(*table));
-        tables.into_iter().try_for_each(|table| rights.check(table, Privileges::TRUNCATE))
+    /// The privilege on a table covers its partitions and children, but not the tables that refer to it.
+    fn check_truncate(
+        &self,
+        rights: &Rights<'_>,
+        named: &[(Oid, bool)],
+        restarts_identity: bool,
+        cascades: bool,
+    ) -> SqlResult<()> {
+        let (mut tables, mut checked) =
+            (with_descendants(named, &self.catalog), Vec::from_iter(named.iter().map(|(table, _)| *table)));
+        for [table, _] in if cascades { referring_to(&tables, &self.catalog) } else { Vec::new() } {
+            checked.push(table.oid);
+            tables.push(table);
+        }
+        checked
+            .iter()
+            .filter_map(|table| self.catalog.get(*table))
+            .try_for_each(|table| rights.check(table, Privileges::TRUNCATE))?;
+        let is_restarted = |sequence: &&Arc<SequenceDescriptor>| {
+            restarts_identity
+                && sequence.owned_by.is_some_and(|(owner, _)| tables.iter().any(|table| table.oid == owner))
+        };
+        let is_foreign =
+            |sequence: &&Arc<SequenceDescriptor>| !rights.owns(&Descriptor::Sequence(Arc::clone(sequence)));
+        self.sequences()
+            .filter(is_restarted)
+            .find(is_foreign)
+            .map_or(Ok(()), |sequence| Err(must_own("sequence", &sequence.name)))
     }
 
     /// 42501 unless the present user may call a function that a trigger, operator or aggregate is to call.

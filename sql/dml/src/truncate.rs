@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use access::partitions::with_children;
+use access::partitions::{referring_to, with_descendants};
 use catalog::{TableDescriptor, TriggerEvent, TriggerTiming};
 use functions::RunAs;
 use sql_error::SqlResult;
@@ -17,26 +17,12 @@ pub struct TruncateTriggers(Vec<Arc<TableDescriptor>>);
 impl TruncateTriggers {
     /// `tables` are those that it names, each with whether it says ONLY.
     pub fn of(tables: &[(Oid, bool)], cascade: bool, at: At<'_>) -> Self {
-        let mut reached: Vec<Oid> = Vec::new();
-        for (named, only) in tables.iter().filter_map(|(table, only)| Some((at.catalog().table(*table)?, *only))) {
-            let all =
-                if only { vec![Arc::clone(named)] } else { with_children(std::slice::from_ref(named), at.catalog()) };
-            let new: Vec<Oid> = all.iter().map(|table| table.oid).filter(|table| !reached.contains(table)).collect();
-            reached.extend(new);
+        let mut all = with_descendants(tables, at.catalog());
+        if cascade {
+            all.extend(referring_to(&all, at.catalog()).into_iter().map(|[table, _]| table));
         }
-        let (mut found, mut next) = (Vec::new(), 0);
-        while let Some(table) = reached.get(next).and_then(|oid| at.catalog().table(*oid)) {
-            next += 1;
-            for child in table.referenced_by.iter().filter(|_| cascade) {
-                if !reached.contains(child) {
-                    reached.push(*child);
-                }
-            }
-            if table.triggers.iter().any(|trigger| trigger.events.contains(&TriggerEvent::Truncate)) {
-                found.push(Arc::clone(table));
-            }
-        }
-        Self(found)
+        all.retain(|table| table.triggers.iter().any(|trigger| trigger.events.contains(&TriggerEvent::Truncate)));
+        Self(all)
     }
 
     /// Fires those before or after it.

@@ -9,4 +9,4 @@ mod tables;
 pub use prune::surviving;
 pub(crate) use route::find;
 pub use route::{checks_over_member, from_member, over_member, owner, part_of_index, partition_of, to_member};
-pub use tables::{root_of, with_children};
+pub use tables::{referring_to, root_of, with_children, with_descendants};
