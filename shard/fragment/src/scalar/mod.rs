@@ -249,6 +249,10 @@ impl ScalarUDFImpl for PgScalar {
         if let Operation::Key = self.operation {
             return keys::key_column(self.result.oid, &args.args[0]);
         }
+        // CASE evaluates a branch for a batch without rows, and a call on constants must not fail for that.
+        if args.number_rows == 0 {
+            return Ok(ColumnarValue::Array(arrow::array::new_empty_array(args.return_field.data_type())));
+        }
         if let Some(kernel) = self.kernel
             && let Some(value) = kernel(&args.args)
         {

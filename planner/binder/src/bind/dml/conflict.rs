@@ -16,7 +16,7 @@ use types::Datum;
 
 use crate::bind::{
     Binder,
-    dml::{Event, Target, update::assigned_columns},
+    dml::Target,
     index_shapes::index_shapes,
     joins,
     scope::{Clause, ScopeColumn, ScopeTable},
@@ -100,8 +100,7 @@ impl Binder<'_> {
         scope.width = 2 * width;
         scope.clause.set(Clause::Set);
         let unread = self.unread_changes();
-        written.shown.check_writable(assigned_columns(&update.assignments), Event::Update)?;
-        let assignments = self.assignments(&update.assignments, &written.names, &scope)?;
+        let assignments = self.assignments_to(written, &update.assignments, &scope)?;
         assignments.iter().for_each(|(at, _)| written.shown.note_update(*at));
         scope.clause.set(Clause::Where);
         let condition = update.selection.as_ref().map(|tree| self.boolean(tree, "WHERE", &scope)).transpose()?;

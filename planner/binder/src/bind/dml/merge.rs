@@ -134,8 +134,8 @@ impl Binder<'_> {
         let mut level = Some(found);
         while let Some(Descriptor::View(view)) = level {
             match events.iter().filter(|event| replaces(&view, **event)).count() {
-                0 => level = self.relation_shown(&view),
                 count if count == events.len() => break,
+                0 => level = self.relation_shown(&view),
                 _ => return Err(partly_replaced(&view.name)),
             }
             level.iter().try_for_each(|below| refuse_rules(below, self.resolver.eval_context().is_replica()))?;

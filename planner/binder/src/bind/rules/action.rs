@@ -14,7 +14,7 @@ use crate::bind::{
     dml::is_default,
     rules::{
         Ruled, as_stored,
-        rows::{ROWS, RuleRows, rule_scope},
+        rows::{ChangedRows, ROWS, RuleRows, VolatileValues, rule_scope},
     },
     stored::name_then,
     with::VisibleCte,
@@ -33,6 +33,7 @@ impl Ruled {
             known: known.cloned(),
             old: self.event != TriggerEvent::Insert,
             new: self.event != TriggerEvent::Delete,
+            volatile: VolatileValues::default(),
         }
     }
 }
@@ -64,10 +65,10 @@ impl Binder<'_> {
         ruled: &Ruled,
         rule: &RuleDescriptor,
         text: &str,
-        (rows, returns): (&Query, bool),
+        (rows, returns): (&ChangedRows, bool),
     ) -> SqlResult<Statement> {
-        let known = ruled.rows(Some(&rule.names));
-        self.inside_view(&as_stored(ruled, rule, text), |binder| binder.action_over(text, known, rows, returns))
+        let known = RuleRows { volatile: rows.volatile.clone(), ..ruled.rows(Some(&rule.names)) };
+        self.inside_view(&as_stored(ruled, rule, text), |binder| binder.action_over(text, known, &rows.query, returns))
     }
 
     /// What it returns is left out unless somebody asks for it.

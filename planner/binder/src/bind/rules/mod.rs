@@ -2,7 +2,7 @@
 //!
 //! What a rule calls OLD and NEW are the rows that the change is about, as a query of their own ([`rows`]). It stands in the WITH
 //! of every statement of the rule, which so runs once for each row, and finds the rows anew: as in PostgreSQL, a statement sees
-//! what those before it have done, and a volatile value is computed for each of them.
+//! what those before it have done, and a volatile value is computed wherever it is mentioned.
 //!
 //! On INSERT the change itself comes first, on UPDATE and DELETE last, if no rule stands INSTEAD of it. Statements of rules are
 //! changes like others, so their relations' rules and views apply in turn.
@@ -16,14 +16,12 @@ use std::sync::Arc;
 
 use catalog::{ColumnId, Descriptor, RuleDescriptor, TriggerEvent};
 use parser::InsertClauses;
-use plan::{
-    Expr, Query, Returning, Rewritten, Statement,
-    visit::{self, remap_columns},
-};
+use plan::{Expr, Returning, Rewritten, Statement, visit};
 use resolver::{
     Resolver,
     names::{Name, Relation},
 };
+use rows::ChangedRows;
 pub(super) use rows::{ROWS, RuleRows};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, TableFactor};
@@ -228,9 +226,8 @@ impl Binder<'_> {
         let mut parts = Vec::new();
         for rule in &ruled.rules {
             let condition = rule.condition.as_deref();
-            let condition = condition.map(|text| self.rule_condition(ruled, rule, text, &found)).transpose()?;
-            let rows =
-                condition.as_ref().map_or_else(|| found.clone(), |condition| narrowed(&found, condition.clone()));
+            let condition = condition.map(|text| self.rule_condition(ruled, rule, text, &found.query)).transpose()?;
+            let rows = condition.iter().cloned().fold(found.clone(), ChangedRows::narrowed);
             conditions.extend(condition.clone().filter(|_| rule.instead));
             for text in &rule.actions {
                 let rows = match &condition {
@@ -256,14 +253,15 @@ impl Binder<'_> {
             }
             false if returning.is_some() && !conditions.is_empty() => return Err(cannot_return(ruled)),
             false if ruled.is_view => Some(self.change_below(change, with, Some(ruled.oid))?),
-            false => Some(unless(self.plain_change(change, with)?, conditions)),
+            false => Some(unless(self.plain_change(change, with)?, conditions)?),
         };
         match own {
             Some(own) if parts.is_empty() => Ok(own),
             own => {
                 let rewritten =
                     Rewritten { cursor: rows::cursor_of(&bound), ..combined(ruled, own, parts, returning)? };
-                Ok(Statement::Rewritten(Box::new(rewritten)))
+                single::check_volatile_with(&rewritten, &found.query.ctes)
+                    .map(|()| Statement::Rewritten(Box::new(rewritten)))
             }
         }
     }
@@ -302,61 +300,44 @@ fn with_rules(object: &Descriptor, event: TriggerEvent) -> Option<Ruled> {
     }
 }
 
-/// Rows for which a rule's condition holds.
-fn narrowed(rows: &Query, condition: Expr) -> Query {
-    let body = plan::Relation::Filter { input: Box::new(rows.body.clone()), condition };
-    Query { body, ..rows.clone() }
-}
-
 /// The change itself, for rows that no conditional rule has taken over.
-fn unless(mut change: Statement, conditions: Vec<Expr>) -> Statement {
+fn unless(mut change: Statement, conditions: Vec<Expr>) -> SqlResult<Statement> {
     if conditions.is_empty() {
-        return change;
+        return Ok(change);
     }
     let left = |condition| Expr::IsBool { input: Box::new(condition), expected: Some(true), negated: true };
     let conditions: Vec<Expr> = conditions.into_iter().map(left).collect();
     match &mut change {
         Statement::Insert(insert) => {
-            let rows = rows::given(insert, &conditions);
-            let rest = conditions.into_iter().fold(rows, |rows, condition| narrowed(&rows, condition));
-            insert.source = rows::source_of(rest, &insert.columns);
+            let rest = conditions.into_iter().fold(rows::inserted(insert), ChangedRows::narrowed);
+            insert.source = rest.into_source(&insert.columns);
         }
         Statement::Update(update) => {
-            let width = update.target.fields.len();
-            let given = |column: usize| {
-                let assigned = update.assignments.iter().find(|(known, _)| *known == column);
-                match assigned.map(|(_, value)| value) {
-                    Some(Expr::Default) => Some(update.defaults[column].clone()),
-                    other => other.cloned(),
-                }
+            let has_subquery = |expr: &Expr| visit::any(expr, &|node, _| matches!(node, Expr::Subquery { .. }));
+            if !update.ctes.is_empty()
+                && conditions.iter().any(has_subquery)
+                && update.assignments.iter().any(|(_, value)| has_subquery(value))
+            {
+                return Err(SqlError::unsupported(
+                    "WITH and a subquery in SET, under a rule whose condition has a subquery",
+                ));
+            }
+            let new = rows::new_values(update);
+            let generated = |column: usize| {
+                let (_, value) = update.generated.iter().find(|(known, _)| *known == column)?;
+                Some(rows::substituted(value.clone(), &|at| Some(new[at].clone())))
             };
-            let new = |column: usize| match update.generated.iter().find(|(known, _)| *known == column) {
-                Some((_, value)) => {
-                    let mut value = value.clone();
-                    remap_columns(&mut value, &|at| width + at);
-                    Some(over_target(value, width, &given))
-                }
-                None => given(column),
-            };
-            let conditions = conditions.into_iter().map(|condition| over_target(condition, width, &new));
+            // The condition is over the old row and the new one.
+            let value_of =
+                |at: usize| at.checked_sub(new.len()).map(|at| generated(at).unwrap_or_else(|| new[at].clone()));
+            let conditions: Vec<Expr> =
+                conditions.into_iter().map(|condition| rows::substituted(condition, &value_of)).collect();
             update.condition = all(update.condition.take(), conditions);
         }
         Statement::Delete(delete) => delete.condition = all(delete.condition.take(), conditions),
         _ => {}
     }
-    change
-}
-
-/// A condition over old and new rows as one over the target's row.
-fn over_target(mut condition: Expr, width: usize, new: &dyn Fn(usize) -> Option<Expr>) -> Expr {
-    visit::walk_mut(&mut condition, 0, &mut |node, depth| {
-        let Expr::Column { index, sql_type } = node else { return };
-        if depth > 0 || *index < width {
-            return;
-        }
-        *node = new(*index - width).unwrap_or(Expr::Column { index: *index - width, sql_type: *sql_type });
-    });
-    condition
+    Ok(change)
 }
 
 fn all(own: Option<Expr>, more: impl IntoIterator<Item = Expr>) -> Option<Expr> {

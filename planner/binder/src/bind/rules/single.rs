@@ -5,9 +5,14 @@
 
 use catalog::RuleDescriptor;
 use parser::{Command, parse};
-use plan::{Expr, Query, Relation, Statement};
+use plan::{Cte, Expr, Query, Relation, Rewritten, Statement, visit::query_exprs_mut};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, SetExpr};
+
+use super::rows::ChangedRows;
+use crate::bind::late::is_volatile;
+
+const SEVERAL_QUERIES: &str = "WITH cannot be used in a query that is rewritten by rules into multiple queries";
 
 fn refused(message: &str) -> SqlError {
     SqlError::new(SqlState::FeatureNotSupported, message)
@@ -40,8 +45,24 @@ pub(super) fn check_behind_with(rules: &[RuleDescriptor]) -> SqlResult<()> {
     let actions: usize = rules.iter().map(|rule| rule.actions.len()).sum();
     match actions + usize::from(!rules.iter().any(RuleDescriptor::replaces)) <= 1 {
         true => Ok(()),
-        false => Err(refused("WITH cannot be used in a query that is rewritten by rules into multiple queries")),
+        false => Err(refused(SEVERAL_QUERIES)),
     }
+}
+
+/// The same for a volatile WITH. PostgreSQL refuses any other too, although each statement can compute that for itself.
+pub(super) fn check_volatile_with(rewritten: &Rewritten, with: &[Cte]) -> SqlResult<()> {
+    fn queries(rewritten: &Rewritten) -> usize {
+        let count = |part: &Statement| match part {
+            Statement::Rewritten(rewritten) => queries(rewritten),
+            part => usize::from(!matches!(part, Statement::Notify { .. })),
+        };
+        rewritten.parts.iter().map(count).sum()
+    }
+    let mut is_found = false;
+    for cte in with.iter().filter(|cte| cte.name != Rewritten::ROWS && queries(rewritten) > 1) {
+        query_exprs_mut(&mut Query::clone(&cte.query), 0, &mut |expr, _| is_found |= is_volatile(expr));
+    }
+    if is_found { Err(refused(SEVERAL_QUERIES)) } else { Ok(()) }
 }
 
 fn inserts_query(text: &str) -> SqlResult<bool> {
@@ -60,7 +81,7 @@ fn inserts_query(text: &str) -> SqlResult<bool> {
 
 /// The rows for a statement of a rule: where neither the change nor the rule says anything of the rows, it runs once, whether
 /// there are rows or not.
-pub(super) fn rows_for(text: &str, change: &Statement, rows: Query) -> Query {
+pub(super) fn rows_for(text: &str, change: &Statement, mut rows: ChangedRows) -> ChangedRows {
     let all = match change {
         Statement::Update(update) => update.condition.is_none() && update.cursor.is_none() && update.from.is_none(),
         Statement::Delete(delete) => delete.condition.is_none() && delete.cursor.is_none() && delete.using.is_none(),
@@ -69,9 +90,10 @@ pub(super) fn rows_for(text: &str, change: &Statement, rows: Query) -> Query {
     if !all || mentions_row(text) {
         return rows;
     }
-    let row = rows.fields.iter().map(|field| Expr::null(field.sql_type)).collect();
-    let body = Relation::Values { rows: vec![row], fields: rows.fields.clone() };
-    Query { body, ..rows }
+    let fields = rows.query.fields.clone();
+    let row = fields.iter().map(|field| Expr::null(field.sql_type)).collect();
+    rows.query.body = Relation::Values { rows: vec![row], fields };
+    rows
 }
 
 /// Whether OLD or NEW may stand in a text.
