@@ -125,6 +125,7 @@ impl Changes<'_> {
             _ => {}
         }
         let mut table = TableDescriptor::clone(self.draft.own_table(name)?.as_ref());
+        self.check_not_waiting(&table, "ALTER TABLE")?;
         for change in changes {
             match change {
                 RowSecurityChange::Enabled(on) => table.access.rows.enabled = *on,

@@ -54,7 +54,13 @@ impl Changes<'_> {
                 }
                 self.change_rule(relation, rule, |rule| rule.name.clone_from(new_name)).await
             }
-            RuleChange::Enable(enabled) => self.change_rule(relation, rule, |rule| rule.enabled = *enabled).await,
+            RuleChange::Enable(enabled) => {
+                self.draft
+                    .catalog
+                    .table(relation)
+                    .map_or(Ok(()), |table| self.check_not_waiting(table, "ALTER TABLE"))?;
+                self.change_rule(relation, rule, |rule| rule.enabled = *enabled).await
+            }
             RuleChange::Comment(text) => {
                 let text = text.clone().filter(|text| !text.is_empty());
                 self.change_rule(relation, rule, |rule| rule.comment = text).await

@@ -240,6 +240,7 @@ impl Changes<'_> {
     pub(crate) async fn enable_triggers(&mut self, enable: &EnableTriggers) -> SqlResult<()> {
         let Some(found) = self.draft.find_table(&enable.table, enable.if_exists)? else { return Ok(()) };
         refuse_materialized(&found)?;
+        self.check_not_waiting(&found, "ALTER TABLE")?;
         if matches!(enable.which, WhichTriggers::All) && !self.draft.actor.superuser {
             self.draft.refuse_system_triggers(&found)?;
         }

@@ -23,6 +23,7 @@ use triggers::Firing;
 use types::{Datum, Oid};
 
 use crate::{
+    cursor_rows::{CursorMark, CursorRows},
     events::{ActionPlans, DeferredEvents, DeferredMark},
     write_log::{LogMark, WriteLog},
 };
@@ -50,16 +51,13 @@ pub trait Host: Queries + Roles {
     /// Carries out a NOTIFY.
     fn notify(&mut self, statement: &Statement) -> SqlResult<()>;
 
-    /// Whether a row's `xmin` is that of the open transaction or of one of its savepoints.
-    fn is_own_writer(&self, writer: u32) -> bool;
-
     /// Writes the rows of the INSERTs that triggers after rows have deferred, if there are some. Its error precedes any other.
     fn finish_inserts(&mut self) -> Option<BoxFuture<'_, SqlResult<()>>>;
 
     /// Raises `pg_trigger_depth()` until the answer is dropped.
     fn enter_trigger(&self) -> InTrigger;
 
-    /// The key of the row of a table on which a cursor stands; `None` if it has no row of that table.
+    /// The key at which a cursor has fetched its row of a table; `None` if it has no row of that table.
     fn cursor_key(&self, cursor: &str, scan: &TableScan, catalog: &Catalog) -> SqlResult<Option<Bytes>>;
 }
 
@@ -166,6 +164,7 @@ impl<'s> At<'s> {
 #[derive(Default)]
 pub struct ChangeState {
     pub deferred: DeferredEvents,
+    pub cursors: CursorRows,
     pub(crate) log: WriteLog,
     /// Entries of deferrable keys. Those of a write become events before any code runs.
     pub(crate) entries: WaitingEntries,
@@ -175,17 +174,19 @@ pub struct ChangeState {
 #[derive(Clone)]
 pub struct ChangeMark {
     deferred: DeferredMark,
+    cursors: CursorMark,
     log: LogMark,
 }
 
 impl ChangeState {
     pub fn mark(&self) -> ChangeMark {
-        ChangeMark { deferred: self.deferred.mark(), log: self.log.mark() }
+        ChangeMark { deferred: self.deferred.mark(), cursors: self.cursors.mark(), log: self.log.mark() }
     }
 
     /// Forgets the statements that were undone.
     pub fn rollback_to(&mut self, mark: &ChangeMark) {
         self.deferred.rollback_to(&mark.deferred);
+        self.cursors.rollback_to(&mark.cursors);
         self.log.rollback_to(&mark.log);
         self.entries.take();
     }

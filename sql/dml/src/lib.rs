@@ -9,6 +9,7 @@
 //!
 //! The changes in a statement's WITH share that queue ([`with`]). The session is reached only through [`Host`].
 
+mod cursor_rows;
 mod deferred_insert;
 mod events;
 mod host;
@@ -21,7 +22,9 @@ mod statement;
 mod truncate;
 mod with;
 mod write_log;
+mod written_rows;
 
+pub use cursor_rows::CursorRows;
 pub use deferred_insert::DeferredInsert;
 pub use events::{ActionPlans, DeferredEvents, DueEvents};
 pub use host::{At, ChangeMark, ChangeState, Dml, Host, Opening, Queries, Roles};

@@ -8,25 +8,13 @@
 //! * While there is a watch, every write is [recorded](WriteLog::record) and [counted](WriteLog::count).
 //! * A row keeps the mark of its first write, until that is rolled back.
 
-use std::{
-    collections::{BTreeMap, hash_map::Entry},
-    hash::{BuildHasher, RandomState},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, sync::Arc};
 
-use ahash::AHashMap;
-use datafusion::execution::memory_pool::MemoryReservation;
 use query::QueryEngine;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
-/// Keys from which a watch counts as query memory.
-const COUNTED_KEYS_MIN: usize = 4096;
-/// What it takes for each key that it has room for.
-const BYTES_PER_KEY: usize = 24;
-
-/// 128 bits of a keyed hash. Among a billion keys, two share one with a probability below 10⁻²⁰.
-type Fingerprint = [u32; 4];
+use crate::written_rows::WrittenRows;
 
 /// Who has written a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,15 +46,6 @@ struct Watch {
     tables: Arc<[Oid]>,
     recording: Recording,
     rows: Option<Box<WrittenRows>>,
-}
-
-#[derive(Default)]
-struct WrittenRows {
-    writers: AHashMap<Fingerprint, Writer>,
-    /// The rows of nested statements in their order: only their writes can be rolled back while the statement goes on.
-    nested: Vec<Fingerprint>,
-    hasher: RandomState,
-    memory: Option<MemoryReservation>,
 }
 
 #[derive(Default)]
@@ -125,8 +104,7 @@ impl WriteLog {
 
     /// Who has written a row since a watch began, as far as it records that.
     pub(crate) fn writer(&self, id: Option<WatchId>, key: &[u8]) -> Option<Writer> {
-        let rows = self.watches[id?.0].rows.as_ref()?;
-        rows.writers.get(&rows.fingerprint(key)).copied()
+        self.watches[id?.0].rows.as_ref()?.writer(key)
     }
 
     /// Counts a write of a table, which is known by the root of its partitions.
@@ -143,16 +121,13 @@ impl WriteLog {
     }
 
     pub(crate) fn mark(&self) -> LogMark {
-        LogMark(self.watches.iter().map(|watch| watch.rows.as_ref().map_or(0, |rows| rows.nested.len())).collect())
+        LogMark(self.watches.iter().map(|watch| watch.rows.as_ref().map_or(0, |rows| rows.nested_count())).collect())
     }
 
     pub(crate) fn rollback_to(&mut self, mark: &LogMark) {
         self.watches.truncate(mark.0.len());
         for (watch, length) in self.watches.iter_mut().zip(&mark.0) {
-            let Some(rows) = &mut watch.rows else { continue };
-            for undone in rows.nested.split_off(rows.nested.len().min(*length)) {
-                rows.writers.remove(&undone);
-            }
+            watch.rows.iter_mut().for_each(|rows| rows.truncate_nested(*length));
         }
         // A rollback brings rows back, as a write does.
         self.counts.values_mut().for_each(|count| *count = count.checked_add(1).unwrap_or(1));
@@ -163,28 +138,6 @@ impl Watch {
     fn wants(&self, table: Oid, is_own: bool) -> bool {
         let is_recorded = self.recording == Recording::All || (self.recording == Recording::Nested && !is_own);
         is_recorded && self.tables.contains(&table)
-    }
-}
-
-impl WrittenRows {
-    fn fingerprint(&self, key: &[u8]) -> Fingerprint {
-        let [first, second] = [0_u8, 1].map(|half| self.hasher.hash_one((half, key)));
-        [first, first >> 32, second, second >> 32].map(|word| word as u32)
-    }
-
-    fn add(&mut self, key: &[u8], writer: Writer, queries: &QueryEngine) -> SqlResult<()> {
-        let count = self.writers.len();
-        if count >= COUNTED_KEYS_MIN && count == self.writers.capacity() {
-            let bytes = 2 * (count * BYTES_PER_KEY + size_of_val(&self.nested[..]));
-            let memory = self.memory.get_or_insert_with(|| queries.reservation("the set of changed rows"));
-            memory.try_resize(bytes).map_err(|error| fragment::from_datafusion(&error))?;
-        }
-        let fingerprint = self.fingerprint(key);
-        if let Entry::Vacant(free) = self.writers.entry(fingerprint) {
-            free.insert(writer);
-            self.nested.extend((writer == Writer::Nested).then_some(fingerprint));
-        }
-        Ok(())
     }
 }
 

@@ -69,6 +69,11 @@ impl EvalContext {
         Ok(host.writer_number(self.transaction_time)?.map_or(FROZEN, |number| number as u32))
     }
 
+    /// Whether the running transaction has written the row that has this `xmin`.
+    pub fn is_own_writer(&self, xmin: u32) -> bool {
+        self.host.as_deref().is_some_and(|host| host.is_own_writer(xmin))
+    }
+
     /// Name of the schema that holds the session's temporary relations, once it has any.
     pub fn temp_schema(&self) -> String {
         format!("{TEMP_SCHEMA_PREFIX}{}", self.backend_pid)

@@ -161,10 +161,11 @@ impl TableWriter {
             {
                 continue;
             }
-            if self.may_wait(plan.index.id) {
-                self.note_waiting(plan.index.id, row_key, env)?;
-            } else if let Some((_, other)) = self.excluding(plan, (row_key, row), env).await? {
-                return Err(self.excluded(plan, row, &other, env));
+            match self.excluding(plan, (row_key, row), env).await? {
+                // The area stays locked, so only a later row of this transaction can come into conflict with it.
+                None => {}
+                Some(_) if self.may_wait(plan.index.id) => self.note_waiting(plan.index.id, row_key, env)?,
+                Some((_, other)) => return Err(self.excluded(plan, row, &other, env)),
             }
         }
         Ok(())

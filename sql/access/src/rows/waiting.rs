@@ -15,7 +15,7 @@ use super::{Entry, TableWriter, WriteEnv, unique::is_taken};
 /// Entries that one transaction may have waiting, some hundred MiB.
 const WAITING_MAX: usize = 4 << 20;
 
-/// An entry that waits, or a row that an exclusion constraint is yet to be asked about.
+/// An entry that waits, or a row that was in conflict under an exclusion constraint when it was written.
 #[derive(Clone, Debug)]
 pub struct WaitingEntry {
     pub index: IndexId,

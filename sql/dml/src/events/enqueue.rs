@@ -12,6 +12,7 @@ use access::{
 use ahash::AHashMap;
 use bytes::Bytes;
 use catalog::{ReferentialAction, TriggerEvent, TriggerTiming};
+use functions::EvalContext;
 use kv::Lookahead;
 use settings::Shortcut;
 use sql_error::{SqlError, SqlResult, SqlState};
@@ -37,6 +38,18 @@ pub(crate) fn is_checked_early(dml: &Dml<'_>, plan: &ChangePlan, key: &ForeignKe
     plan.shortcuts.allow(Shortcut::EarlyChecks)
         && !dml.state.deferred.defers(Some((key.oid, key.deferrable)))
         && root_of(&key.parent, dml.catalog).oid != plan.target.named.root
+}
+
+/// Whether a row that is written has to be checked for its parent.
+pub(crate) fn needs_parent(row: &Row, key: &ForeignKey, plan: &ChangePlan, eval: &EvalContext) -> bool {
+    // A cascade may have rounded the new key to the old one.
+    let is_cascaded =
+        |own: &ForeignKey| own.defined_as() == key.defined_as() && own.on_update == ReferentialAction::Cascade;
+    // As in PostgreSQL, a row of the transaction's own is checked whatever has changed: its last check may be still to come.
+    let is_trusted = row.step == Step::Update
+        && !plan.action_of.as_deref().is_some_and(is_cascaded)
+        && !eval.is_own_writer(row.writer);
+    !row.step.deletes() && key.needs_check(&row.new.row, is_trusted.then_some(&row.old))
 }
 
 impl Enqueuer<'_> {
@@ -251,19 +264,7 @@ impl Enqueuer<'_> {
 
     async fn after_child(&mut self, row: &Row, key: &Arc<ForeignKey>) -> SqlResult<()> {
         let (plan, new) = (self.plan, &row.new.row[..]);
-        // A cascade may have rounded the new key to the old one.
-        let is_cascaded = plan
-            .action_of
-            .as_ref()
-            .is_some_and(|own| own.defined_as() == key.defined_as() && own.on_update == ReferentialAction::Cascade);
-        let mut old = (row.step == Step::Update && !is_cascaded).then_some(&row.old[..]);
-        // As in PostgreSQL, the transaction's own row waits to be checked whatever has changed, and keeps DDL off its table.
-        if self.host.change_state().deferred.defers(Some((key.oid, key.deferrable)))
-            && self.host.is_own_writer(row.writer)
-        {
-            old = None;
-        }
-        if !key.needs_check(new, old) {
+        if !needs_parent(row, key, plan, self.at.eval) {
             return Ok(());
         }
         let (mut dml, mut stamp) = (self.host.storage(self.at), 0);

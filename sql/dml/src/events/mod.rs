@@ -28,7 +28,7 @@ pub use self::{
 };
 pub(crate) use self::{
     deferred::DeferredMark,
-    enqueue::{Enqueuer, is_checked_early},
+    enqueue::{Enqueuer, is_checked_early, needs_parent},
     fire::fire_all,
     queue::EventQueue,
 };

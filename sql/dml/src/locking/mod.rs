@@ -9,8 +9,7 @@ mod select;
 mod target;
 
 pub use by_key::LockedSelect;
-pub(crate) use recheck::key_in;
-pub use recheck::{KeptPlans, KeyedRow, Locker, LockingQuery, Reading, Suspended, TableLock};
+pub use recheck::{KeptPlans, KeyedRow, Locker, LockingQuery, Reading, Suspended, TableLock, key_in};
 pub(crate) use select::rows_taken_of;
 pub use select::{LOCK_ROWS, Then, has_window, locked_rows, locked_with_keys};
 pub(crate) use target::{Candidate, StoredRow, concurrent_change};

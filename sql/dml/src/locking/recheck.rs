@@ -194,7 +194,7 @@ impl Candidate {
 }
 
 /// The row key in a column of keys.
-pub(crate) fn key_in(column: &Datum) -> Option<Bytes> {
+pub fn key_in(column: &Datum) -> Option<Bytes> {
     match column {
         Datum::Bytes(key) => Some(Bytes::copy_from_slice(key)),
         _ => None,

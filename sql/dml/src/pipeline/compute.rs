@@ -50,7 +50,12 @@ impl Pipeline<'_> {
             return Ok(());
         }
         let is_taken = taken.as_ref().is_some_and(|taken| taken.contains(&row.key));
-        if !self.is_changeable(&row, is_taken)? {
+        let is_changeable = self.is_changeable(&row, is_taken);
+        if action.event == TriggerEvent::Update {
+            // As in PostgreSQL, also for a row that is then left alone.
+            self.assign_update(&mut row, action).await?;
+        }
+        if !is_changeable? {
             return Ok(());
         }
         let (key, before) = (taken.is_some().then(|| row.key.clone()), out.len());
@@ -59,7 +64,7 @@ impl Pipeline<'_> {
             if self.passes_triggers(&mut row).await? {
                 out.push(row);
             }
-        } else if self.compute_update(&mut row, action).await? {
+        } else if self.complete_update(&mut row, action).await? {
             match self.leaves_partition(&row, action)? {
                 true => self.move_row(row, out).await?,
                 false => out.push(row),
@@ -125,7 +130,8 @@ impl Pipeline<'_> {
         }
         let table = target.bind(row.holder, at.catalog(), at.eval)?;
         if !self.passes_triggers(row).await? {
-            return Ok(false);
+            // COPY counts each row that it has shown to the triggers of a view.
+            return Ok(table.descriptor().is_view() && matches!(self.plan.source, Source::Caller));
         }
         for generated in &table.generated {
             row.new.row[generated.column] = self.evaluator().value(&generated.value, &row.new.row).await?;
@@ -133,10 +139,9 @@ impl Pipeline<'_> {
         Ok(true)
     }
 
-    /// Gives a stored row its new values; answers whether its triggers want that.
-    pub(super) async fn compute_update(&mut self, row: &mut Row, action: &Action) -> SqlResult<bool> {
-        let target = &self.plan.target;
-        let (table, mut new) = (target.table(row.holder), row.old.clone());
+    /// Gives a stored row the values that the statement assigns.
+    pub(super) async fn assign_update(&mut self, row: &mut Row, action: &Action) -> SqlResult<()> {
+        let (target, mut new) = (&self.plan.target, row.old.clone());
         if !action.computed.columns.is_empty() {
             let places = target.member(row.holder).map(|member| &member.places[..]);
             self.evaluator().assign(&action.computed, &row.input(target), (&mut new, places)).await?;
@@ -145,6 +150,13 @@ impl Pipeline<'_> {
             new[target.own_column(row.holder, *column)] = std::mem::replace(&mut row.extra[*at], Datum::Null);
         }
         (row.step, row.new.row) = (Step::Update, new);
+        Ok(())
+    }
+
+    /// Shows such a row to its triggers, and computes its generated columns if they want it. Answers whether they do.
+    pub(super) async fn complete_update(&mut self, row: &mut Row, action: &Action) -> SqlResult<bool> {
+        let target = &self.plan.target;
+        let table = target.table(row.holder);
         let assigned =
             if table.generated.is_empty() { Vec::new() } else { target.own_columns(row.holder, &action.assigned) };
         // Triggers do not see what is yet to be computed.

@@ -13,7 +13,11 @@ use sql_error::SqlResult;
 use types::Datum;
 
 use super::{Row, Step};
-use crate::{ChangePlan, Dml, events::is_checked_early, planning::Table};
+use crate::{
+    ChangePlan, Dml,
+    events::{is_checked_early, needs_parent},
+    planning::Table,
+};
 
 /// Collects the keys of some rows.
 #[derive(Default)]
@@ -40,9 +44,8 @@ impl Prefetcher {
 
     /// The parents of a row that are looked for as it is written.
     pub(crate) fn add_parents(&mut self, dml: &mut Dml<'_>, plan: &ChangePlan, row: &Row) {
-        let old = (row.step == Step::Update).then_some(&row.old[..]);
-        for foreign in plan.target.table(row.holder).outgoing.iter().filter(|_| !row.step.deletes()) {
-            if foreign.needs_check(&row.new.row, old) && is_checked_early(dml, plan, foreign) {
+        for foreign in &plan.target.table(row.holder).outgoing {
+            if needs_parent(row, foreign, plan, dml.eval) && is_checked_early(dml, plan, foreign) {
                 self.add_parent(dml, foreign, &row.new.row);
             }
         }

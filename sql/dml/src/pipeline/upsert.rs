@@ -147,7 +147,8 @@ impl Pipeline<'_> {
             return Ok(());
         }
         let row = &mut single.rows[0];
-        if !self.compute_update(row, action).await? {
+        self.assign_update(row, action).await?;
+        if !self.complete_update(row, action).await? {
             single.rows.clear();
             return Ok(());
         }

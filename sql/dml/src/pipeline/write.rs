@@ -151,7 +151,7 @@ pub(super) fn record_inserted(dml: &mut Dml<'_>, plan: &ChangePlan, rows: &[Row]
     rows.iter().try_for_each(|row| plan.target.table(row.holder).writer.record_inserted(&row.new, dml.txn, dml.eval))
 }
 
-/// Tells the write log and the statistics of rows that were written.
+/// Tells the write log, the cursors and the statistics of rows that were written.
 pub(super) fn note_written(
     dml: &mut Dml<'_>,
     plan: &ChangePlan,
@@ -175,6 +175,10 @@ pub(super) fn note_written(
                     dml.queries,
                 )?;
             }
+        }
+        for row in if run[0].step.inserts() || dml.state.cursors.is_empty() { &[] } else { run } {
+            let key = (row.step == Step::Update).then(|| row.new_key(table)).transpose()?;
+            dml.state.cursors.record(oid, (&row.key, key.as_ref()), dml.queries)?;
         }
         if run[0].step.inserts() && !is_counted {
             table.writer.count_inserted(run.len(), &dml.context());

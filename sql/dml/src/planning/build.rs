@@ -19,7 +19,7 @@ use super::{
     Action, Assignments, ChangePlan, Check, DoUpdate, Effects, Exprs, OnConflict, Output, Target, Traits, has_subquery,
     queries::{all_of, delete_query, source_query, update_query, with_default},
     traits::writes_first,
-    values::take_inserted_values,
+    values::{draws_alone, take_inserted_values},
 };
 use crate::source::{CursorSource, JoinedSource, QuerySource, ScanSource, Source};
 
@@ -227,9 +227,7 @@ impl Builder<'_> {
         plan.source = match rows {
             None => {
                 let mut insert = insert.clone();
-                if let InsertSource::Query(query) = &mut insert.source {
-                    take_inserted_values(&mut plan.actions[0], query);
-                }
+                take_inserted_values(&mut plan.actions[0], &mut insert, self.catalog);
                 Source::Query(QuerySource::new(source_query(&insert)?, self.catalog))
             }
             Some(rows) => {
@@ -364,7 +362,7 @@ impl Builder<'_> {
     }
 
     /// Has an action take values for some columns from those of a query, beginning at a position. A value that depends on the rows
-    /// written so far leaves the query, which answers what it is computed from instead.
+    /// written so far, or on their draws from a sequence, leaves the query, which answers what it is computed from instead.
     fn take_values(
         &self,
         action: &mut Action,
@@ -377,7 +375,7 @@ impl Builder<'_> {
         };
         let sees_writes = |node: &Expr| matches!(node, Expr::Routine(call) if Effects::of_routine(&call.routine, self.catalog).sees_writes);
         for (column, position) in columns.iter().zip(first..) {
-            if !plan::walk::any(&exprs[position], &mut |node| sees_writes(node)) {
+            if !plan::walk::any(&exprs[position], &mut |node| sees_writes(node)) && !draws_alone(&exprs[position]) {
                 action.given.push((*column, position - target.table.columns.len()));
                 continue;
             }

@@ -3,16 +3,26 @@
 //! A query computes a batch of rows before the first of them enters the pipeline. That shows in the order in which a sequence is drawn
 //! from, and in which of two rows fails first if the query has sorted them.
 
+use catalog::Catalog;
 use optimizer::expr::is_leaky;
-use plan::{Expr, Query, Relation, visit, walk::needs_session};
+use plan::{Expr, Insert, InsertSource, Relation, Rewritten, visit, walk::needs_session};
 
-use super::{Action, Assignments, traits::uses_sequence};
+use super::{Action, Assignments, Effects, has_subquery, traits::uses_sequence};
 
 /// Has an action compute such values. The query answers what they are computed from instead.
-pub(super) fn take_inserted_values(action: &mut Action, query: &mut Query) {
+pub(super) fn take_inserted_values(action: &mut Action, insert: &mut Insert, catalog: &Catalog) {
+    let is_of_rule = insert.ctes.first().is_some_and(|first| first.name == Rewritten::ROWS);
+    let InsertSource::Query(query) = &mut insert.source else { return };
     let Relation::Project { input, exprs, fields } = &mut query.body else { return };
     let (is_sorted, available) = (is_sorted(input), plan::fields_of(input));
-    let is_taken = |value: &Expr| !needs_session(value) && (uses_sequence(value) || (is_sorted && is_leaky(value)));
+    // Rules make a query of what was written as VALUES.
+    let was_values = is_of_rule || is_values(input);
+    let sees_writes = |value: &Expr| !has_subquery(value) && Effects::of_expr(value, catalog).sees_writes;
+    let is_taken = |value: &Expr| {
+        (was_values && sees_writes(value))
+            || draws_alone(value)
+            || (is_sorted && is_leaky(value) && !needs_session(value))
+    };
     let (taken, given) = action.given.iter().partition::<Vec<(usize, usize)>, _>(|(_, at)| is_taken(&exprs[*at]));
     if taken.is_empty() {
         return;
@@ -31,9 +41,21 @@ pub(super) fn take_inserted_values(action: &mut Action, query: &mut Query) {
     (action.given, action.is_given_whole) = (given, false);
     // PostgreSQL merges a select list with the defaults, in the order of the columns, only if nothing in it is volatile.
     let Assignments { columns, values: defaults } = std::mem::take(&mut action.computed);
-    let is_merged = !values.iter().any(|(_, value)| uses_sequence(value));
+    let is_merged = was_values || !values.iter().any(|(_, value)| uses_sequence(value));
     let all = values.into_iter().chain(columns.into_iter().zip(defaults.list));
     action.computed = if is_merged { Assignments::by_column(all) } else { Assignments::new(all) };
+}
+
+/// Whether a value draws from a sequence, and needs neither a subquery nor a routine.
+pub(super) fn draws_alone(value: &Expr) -> bool {
+    uses_sequence(value) && !needs_session(value)
+}
+
+fn is_values(rows: &Relation) -> bool {
+    match rows {
+        Relation::Project { input, .. } | Relation::Filter { input, .. } => is_values(input),
+        rows => matches!(rows, Relation::Values { .. }),
+    }
 }
 
 fn is_sorted(rows: &Relation) -> bool {

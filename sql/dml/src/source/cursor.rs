@@ -71,12 +71,13 @@ pub(crate) async fn row_under(
     Ok(Some(row.input(&target).into_owned()))
 }
 
-fn key_under(host: &dyn Host, (name, scan): (&CursorName, &TableScan), at: At<'_>) -> SqlResult<Option<Bytes>> {
+fn key_under(host: &mut dyn Host, (name, scan): (&CursorName, &TableScan), at: At<'_>) -> SqlResult<Option<Bytes>> {
     let name: &str = match name.variable.and_then(|variable| at.params.get(variable)) {
         Some(Datum::Text(name)) => name,
         _ => &name.written,
     };
-    host.cursor_key(name, scan, at.catalog())
+    let fetched = host.cursor_key(name, scan, at.catalog())?;
+    Ok(fetched.and_then(|key| host.change_state().cursors.key_now(name, key)))
 }
 
 /// A stored row with its system columns.

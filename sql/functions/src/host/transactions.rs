@@ -14,6 +14,11 @@ pub trait Transactions {
     fn writer_number(&self, began: i64) -> SqlResult<Option<u64>> {
         self.transaction_number(began, true)
     }
+    /// Whether a row's `xmin` is such a number of this transaction.
+    fn is_own_writer(&self, xmin: u32) -> bool {
+        let _ = xmin;
+        false
+    }
     /// What a statement sees of other transactions that began at this time, its transaction at the other (both microseconds
     /// since 1970-01-01 UTC).
     fn running_transactions(&self, transaction: i64, statement: i64) -> SqlResult<RunningTransactions> {

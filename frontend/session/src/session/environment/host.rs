@@ -619,6 +619,10 @@ impl Transactions for SessionHost {
         })))
     }
 
+    fn is_own_writer(&self, xmin: u32) -> bool {
+        self.own_number().is_some_and(|own| own as u32 == xmin) || self.drawn_numbers.lock().contains(&xmin)
+    }
+
     fn running_transactions(&self, transaction: i64, statement: i64) -> SqlResult<RunningTransactions> {
         self.seen_transactions(transaction, statement)
     }

@@ -15,11 +15,6 @@ impl SessionHost {
         self.numbered.lock().map(|(_, number)| number)
     }
 
-    /// Whether a row's `xmin` is the number of the open transaction or of one of its savepoints.
-    pub(crate) fn is_own_number(&self, xmin: u32) -> bool {
-        self.own_number().is_some_and(|own| own as u32 == xmin) || self.drawn_numbers.lock().contains(&xmin)
-    }
-
     /// The transaction has ended.
     pub(crate) fn end_number(&self, committed: bool) {
         if let Some(number) = self.own_number() {

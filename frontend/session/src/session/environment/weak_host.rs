@@ -221,6 +221,10 @@ impl Transactions for WeakHost {
         self.host()?.writer_number(began)
     }
 
+    fn is_own_writer(&self, xmin: u32) -> bool {
+        self.0.upgrade().is_some_and(|host| host.is_own_writer(xmin))
+    }
+
     fn running_transactions(&self, transaction: i64, statement: i64) -> SqlResult<RunningTransactions> {
         self.host()?.running_transactions(transaction, statement)
     }

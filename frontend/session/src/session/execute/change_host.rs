@@ -71,10 +71,6 @@ impl Host for Session {
         self.state.say(statement).map(drop)
     }
 
-    fn is_own_writer(&self, writer: u32) -> bool {
-        self.state.host.is_own_number(writer)
-    }
-
     fn finish_inserts(&mut self) -> Option<BoxFuture<'_, SqlResult<()>>> {
         DeferredInserts::of(self).finish()
     }

@@ -9,11 +9,10 @@ use std::sync::Arc;
 use access::clock::micros_now;
 use bytes::Bytes;
 use catalog::{Catalog, TableDescriptor};
-use dml::locking::{Then, locked_with_keys};
+use dml::locking::{Then, key_in, locked_with_keys};
 use functions::{EvalContext, host::Routines};
 use parking_lot::Mutex;
 use plan::{DeclareCursor, FetchDirection, Field, TableScan};
-use query::Frozen;
 use results::{CommandTag, RowStream, Walk};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
@@ -35,8 +34,6 @@ pub(crate) struct Cursor {
     /// A query that calls routines, before anybody has asked for its rows.
     late: Mutex<Option<Box<Late>>>,
     unlocked: Mutex<Option<Box<UnlockedRows>>>,
-    /// What the transaction had written before, if the query locks its rows.
-    before: Option<Frozen>,
     /// Reading its rows has failed.
     failed: bool,
     /// A FOR loop goes over it, and goes on after COMMIT and ROLLBACK.
@@ -91,7 +88,9 @@ impl Session {
         let walk = Walk::new(fields, rows, *scroll);
         let listed = ListedCursor::new(declare, micros_now());
         let savepoints = self.state.transaction().savepoints_seen();
-        let before = (!query.locks.is_empty()).then(|| Frozen::take(&self.state.transaction().kv));
+        if !query.locks.is_empty() {
+            self.state.transaction().dml.cursors.watch(name, locked::tables_of(&scans));
+        }
         let fields = query.fields.as_slice().into();
         let cursor = Cursor {
             fields,
@@ -102,7 +101,6 @@ impl Session {
             walk,
             late: Mutex::new(late),
             unlocked: Mutex::new(unlocked),
-            before,
             failed: false,
             pinned: false,
             keys,
@@ -131,7 +129,6 @@ impl Session {
             walk,
             late: Mutex::default(),
             unlocked: Mutex::default(),
-            before: None,
             failed: false,
             pinned: false,
             keys: Vec::new(),
@@ -148,7 +145,7 @@ impl Session {
     /// Closes a cursor if there is one.
     pub fn end_cursor(&mut self, name: &str) {
         if self.cursors.remove(name).is_some() {
-            self.state.host.listed.cursor_closed(name);
+            forget(&mut self.state, name);
         }
     }
 
@@ -167,10 +164,14 @@ impl Session {
             let message = format!("portal \"{name}\" cannot be run");
             return Err(SqlError::new(SqlState::ObjectNotInPrerequisiteState, message));
         }
-        let taken = cursor.go(direction, txn.as_mut().map(|txn| &mut txn.kv)).await;
+        let taken = cursor.go(direction, txn.as_ref().map(|txn| &txn.dml.cursors), name).await;
         cursor.failed = taken.is_err();
         let mut taken = taken?;
-        let number = taken.len() as u64;
+        let (cursor, number) = (&cursors[name], taken.len() as u64);
+        if let Some(txn) = txn {
+            let behind = cursor.walk.present().into_iter().flat_map(|row| &row[cursor.fields.len()..]);
+            txn.dml.cursors.position(name, behind.filter_map(key_in));
+        }
         if discard {
             return Ok(Outcome::Command(CommandTag::Move(number)));
         }
@@ -195,11 +196,10 @@ impl Session {
     }
 
     fn close_cursors(&mut self, ends: impl Fn(&Cursor) -> bool) {
-        let host = &self.state.host;
         self.cursors.retain(|name, cursor| {
             let ends = ends(cursor);
             if ends {
-                host.listed.cursor_closed(name);
+                forget(&mut self.state, name);
             }
             !ends
         });
@@ -232,7 +232,7 @@ impl Session {
             UnlockedRows::supply(self, &name, usize::MAX).await?;
             let Some(cursor) = self.cursors.get_mut(&name) else { continue };
             cursor.walk.read_all().await?;
-            (cursor.hold, cursor.committed, cursor.before) = (true, true, None);
+            (cursor.hold, cursor.committed) = (true, true);
         }
         Ok(())
     }
@@ -293,6 +293,11 @@ impl Session {
             },
         }
     }
+}
+
+fn forget(state: &mut SessionState, cursor: &str) {
+    state.host.listed.cursor_closed(cursor);
+    state.txn.iter_mut().for_each(|txn| txn.dml.cursors.close(cursor));
 }
 
 /// Whether a table is above another one by inheritance.

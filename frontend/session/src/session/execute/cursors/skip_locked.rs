@@ -6,7 +6,6 @@ use dml::locking::{KeyedRow, LOCK_ROWS, LockRequest, Locker, LockingQuery, Readi
 use kv::Prefetch;
 use plan::Query;
 use proto::kv::WaitPolicy;
-use query::Frozen;
 use sql_error::SqlResult;
 use types::Datum;
 
@@ -20,8 +19,6 @@ pub(super) struct UnlockedRows {
     params: Vec<Datum>,
     rows: Suspended,
     snapshot: kv::Interrupted,
-    /// What the transaction had written before.
-    before: Frozen,
 }
 
 impl UnlockedRows {
@@ -44,8 +41,8 @@ impl UnlockedRows {
         let (references, rows) = (running.references.clone(), running.suspend());
         let txn = &mut session.state.transaction().kv;
         txn.snapshot().await?;
-        let (snapshot, before) = (txn.remembered(), Frozen::take(txn));
-        Ok((Box::new(Self { query, params: params.to_vec(), rows, snapshot, before }), references))
+        let snapshot = txn.remembered();
+        Ok((Box::new(Self { query, params: params.to_vec(), rows, snapshot }), references))
     }
 
     /// Gives a cursor of this kind so many more rows, or all that are left.
@@ -55,11 +52,11 @@ impl UnlockedRows {
         let Some(unlocked) = cursor.unlocked.get_mut().take() else { return Ok(()) };
         // Until its rows are back: the statement may be cancelled.
         cursor.failed = true;
-        let Self { query, params, rows, snapshot, before } = *unlocked;
+        let Self { query, params, rows, snapshot } = *unlocked;
         let now = session.state.transaction().kv.interrupt();
         session.state.transaction().kv.resume(snapshot);
         let mut running = rows.resume(&query, &params);
-        let locked = lock_next(session, &mut running, &before, count).await;
+        let locked = lock_next(session, &mut running, name, count).await;
         let (rows, txn) = (running.suspend(), &mut session.state.transaction().kv);
         Prefetch::of(txn).end().await;
         let snapshot = txn.interrupt();
@@ -68,7 +65,7 @@ impl UnlockedRows {
         let Some(cursor) = session.cursors.get_mut(name) else { return locked.map(drop) };
         let locked = locked?;
         if locked.len() == count {
-            *cursor.unlocked.get_mut() = Some(Box::new(Self { query, params, rows, snapshot, before }));
+            *cursor.unlocked.get_mut() = Some(Box::new(Self { query, params, rows, snapshot }));
         }
         cursor.walk.extend(locked);
         cursor.failed = false;
@@ -79,14 +76,14 @@ impl UnlockedRows {
 async fn lock_next(
     session: &mut Session,
     running: &mut LockingQuery<'_>,
-    before: &Frozen,
+    cursor: &str,
     count: usize,
 ) -> SqlResult<Vec<KeyedRow>> {
     let (mut rows, keys) = (Vec::new(), running.references.len());
     while rows.len() < count
         && let Some(mut found) = running.next_found(session, (count - rows.len()).min(LOCK_ROWS)).await?
     {
-        found.retain(|row| !is_changed(&row[row.len() - keys..], before, &session.state.transaction().kv));
+        found.retain(|row| !is_changed(&row[row.len() - keys..], &session.state.transaction().dml.cursors, cursor));
         rows.extend(running.lock_found(session, found).await?.into_iter().flatten());
     }
     Ok(rows)
