@@ -22,7 +22,6 @@ from connection import SUCCESS, Refused
 from databases import SELF_CHECK, SHARDDB_MODES, Databases, databases, keep_data_in
 from features import MEETINGS_MIN, Coverage, F
 from judge import REPLAYS_MAX, Agreement, Difference, Judge
-from known import KNOWN
 from model import Case, family
 from shrink import Shrinker, reproduction
 
@@ -76,8 +75,6 @@ class Run:
         self.lock, self.stopped, self.interrupted = threading.Lock(), threading.Event(), threading.Event()
         self.agreements: Counter[tuple[str, Agreement]] = Counter()
         self.differences: dict[str, list[int]] = defaultdict(list)
-        self.known = {seed: reason for reason, seeds in KNOWN.items() for seed in seeds if options.allow_known}
-        self.known_seen: Counter[str] = Counter()
         self.coverage, self.scripts, self.start = Coverage(), 0, time.monotonic()
 
     def work(self, servers: Databases) -> None:
@@ -100,18 +97,11 @@ class Run:
             self.coverage.add(changes_of(judge))
         for mode in self.options.modes:
             verdict = servers.verdict(judge, mode, seed)
-            if isinstance(verdict, Difference) and seed in self.known:
-                with self.lock:
-                    self.known_seen[self.known[seed]] += 1
-                return
             if isinstance(verdict, Difference):
                 self.report(servers, judge, mode, seed, verdict)
                 return
             with self.lock:
                 self.agreements[mode, verdict] += 1
-        if seed in self.known:
-            with self.lock:
-                self.differences["listed in known.py, but there is no difference"].append(seed)
 
     def report(self, servers: Databases, judge: Judge, mode: str, seed: int, difference: Difference) -> None:
         options, case = self.options, judge.case
@@ -138,8 +128,6 @@ class Run:
     def summarize(self) -> bool:
         for signature, seeds in sorted(self.differences.items(), key=lambda item: -len(item[1])):
             print(f"{len(seeds):>7} {signature}; seeds {' '.join(map(str, seeds[:SEEDS_SHOWN]))}")
-        for reason, count in self.known_seen.most_common():
-            print(f"{count:>7} known: {reason}")
         for mode in self.options.modes:
             print(f"{mode}: " + "; ".join(f"{self.agreements[mode, agreement]} {agreement.value}" for agreement in Agreement))
         lines, is_covered = self.coverage.report(self.options.pairs, self.options.require_pairs)
@@ -179,7 +167,6 @@ def main() -> int:
     add("--jobs", type=int, default=1, help="scripts played at once, each job on servers of its own")
     add("--data", metavar="FOLDER", help="where the servers keep their data; in /dev/shm commits wait for no disk")
     add("--keep-going", action="store_true", help="do not stop at the first difference; group them by their kind")
-    add("--allow-known", action="store_true", help="expect the seeds in known.py to differ")
     add("--examples", type=int, default=1, metavar="N", help="reproductions to write for each group (default: 1)")
     add("--no-shrink", action="store_true", help="write reproductions as they were generated")
     add("--output", type=Path, metavar="FOLDER", help="write each reproduction to a file there instead of printing it")

@@ -111,6 +111,9 @@ class Connection:
             if result is not None and (result.command_status or result.status == pq.ExecStatus.FATAL_ERROR):
                 answers.append(self.answer(result))
         self.pq.exit_pipeline_mode()
+        # A deferred constraint fails after the last tag.
+        if len(answers) > len(statements):
+            del answers[-2]
         return answers
 
     def checked(self, answers: list[Answer]) -> Rows:

@@ -23,6 +23,7 @@ from player import Outcome, Player
 REPLAYS_MAX = 64
 # An exact match is sought for this long before agreement in the common facts will do.
 REPLAYS_MIN = 16
+OBJECT_IN_USE = "55006"
 
 
 class Agreement(Enum):
@@ -87,6 +88,10 @@ def facts(outcome: Outcome) -> dict[tuple[str, ...], Hashable]:
 
 def caught(outcome: Outcome) -> tuple[str, ...]:
     return tuple(sorted(entry.removeprefix(CAUGHT) for entry in outcome.log if entry.startswith(CAUGHT)))
+
+
+def has_met(sqlstate: str, outcome: Outcome) -> bool:
+    return sqlstate in (outcome.sqlstate, *caught(outcome))
 
 
 def disagreement(seen: list[Outcome], got: Outcome) -> str:
@@ -157,6 +162,9 @@ class Judge:
         for number in range(1, len(got)):
             if is_same(expected[number], got[number]):
                 continue
+            # Rows that were laid out in this transaction are its own, whose foreign keys PostgreSQL checks at any update.
+            if orders and has_met(OBJECT_IN_USE, expected[number]) and not has_met(OBJECT_IN_USE, got[number]):
+                break
             seen, follows = [expected[number]], (orders, expected)
             for tried, (candidate, replay) in enumerate(self.replays_of(number, orders, got), 1):
                 if len(replay) > number:

@@ -38,6 +38,7 @@ class Relation:
     features: set[F] = field(default_factory=set)
     applies_policies: bool = False
     is_barrier: bool = False
+    is_barrier_over_trigger: bool = False
 
     def hides(self, role: str) -> bool:
         # PostgreSQL itself drops the barrier of a view that is written through another view's INSTEAD OF trigger.
@@ -193,6 +194,7 @@ class Schema:
         self.define(f"CREATE RULE {name} AS ON {event} TO {table.name}{action}")
         table.event_features[event].add(F.RULE)
         table.column("v").is_tested |= row == "NEW" and condition in action
+        table.spares_by_old_row |= event == "UPDATE" and row == "OLD" and f"{condition} DO INSTEAD" in action
         table.rewritten |= {f"{event} RETURNING"} if "INSTEAD" in action else set()
         table.rewritten |= set() if action.endswith("NOTHING") else {event}
 
@@ -208,6 +210,7 @@ class Schema:
                 condition = f"{random.choice(['length(s) < 3', 'is_shown(s)'])}{optional(f' AND {condition}')}"
                 view.is_barrier = table.has_secrets = True
                 view.features.add(F.BARRIER)
+                view.is_barrier_over_trigger = F.INSTEAD_OF_TRIGGER in base.features
             if F.VIEW not in base.features and self.chance(0.6 if base.applies_policies else 0.2):
                 options.append("security_invoker")
                 view.applies_policies = base.applies_policies

@@ -47,6 +47,21 @@ class Source:
         return variant("", f" {introduction} (SELECT count(*) FROM {self.with_query}) >= 0") if self.with_query else ""
 
 
+def has_known_fault(verb: F, relation: Relation) -> bool:
+    """Whether PostgreSQL 18 itself gets the statement wrong. docs/generator.md describes each fault."""
+    table, features = relation.table, relation.features
+    return any(
+        [
+            verb in (F.UPDATE, F.DELETE, F.MERGE) and relation.is_barrier_over_trigger,
+            verb is F.UPDATE and F.VIEW in features and F.INSTEAD_OF_TRIGGER not in features and table.spares_by_old_row,
+            verb is F.MERGE
+            and relation.name not in table.children
+            and F.PARTITIONS in table.features
+            and any(F.TRANSITION_TABLE in some for some in table.event_features.values()),
+        ]
+    )
+
+
 class Statements:
     """Makes the statements of one step, and records what they write and read."""
 
@@ -94,9 +109,14 @@ class Statements:
                 is_nested and not self.may_return(verb, relation),
                 has_with and verb.name in (ruled if is_nested else table.rewritten),
             ]
-            if not any(refused) or self.chance(REFUSED):
-                break
-        return relation
+            if not has_known_fault(verb, relation) and (not any(refused) or self.chance(REFUSED)):
+                return relation
+        return self.random.choice(self.plain_targets(verb))
+
+    def plain_targets(self, verb: F) -> list[Relation]:
+        tables = [relation for relation in self.schema.relations if F.VIEW not in relation.features]
+        sound = [relation for relation in tables if not has_known_fault(verb, relation)]
+        return sound or [Relation(relation.table.children[0], relation.table) for relation in tables]
 
     def record(self, verb: F, relation: Relation, events: list[str] | None = None) -> None:
         table = relation.table
@@ -339,7 +359,9 @@ class Statements:
             )
             clauses.append(f"WHEN NOT MATCHED{optional(' AND src.a IS NOT NULL')} THEN INSERT ({names}) VALUES ({row})")
             events.append("INSERT")
-        return f"MERGE INTO {self.name(relation)} t USING {source.sql} ON {self.match(table, source)} {listed(clauses, 'clauses')}"
+        # One row that is taken for a million, so that PostgreSQL hashes the target and keeps the order of the source.
+        large = variant("", "".join(f" CROSS JOIN regexp_split_to_table('a', 'b') many{number}" for number in range(2)))
+        return f"MERGE INTO {self.name(relation)} t USING {source.sql}{large} ON {self.match(table, source)} {listed(clauses, 'clauses')}"
 
     def returning(self, verb: F, relation: Relation) -> str:
         self.features.add(F.RETURNING)

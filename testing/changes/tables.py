@@ -77,6 +77,8 @@ class Table:
     policy_features: dict[str, set[F]] = field(default_factory=lambda: defaultdict(set))
     # The events for which a rule makes several statements of one, or drops its RETURNING.
     rewritten: set[str] = field(default_factory=set)
+    # Whether it has a DO INSTEAD rule for UPDATE whose condition reads OLD.
+    spares_by_old_row: bool = False
     triggers: list[str] = field(default_factory=list)
     has_secrets: bool = False
 
