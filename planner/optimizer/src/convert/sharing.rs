@@ -71,6 +71,11 @@ fn simplify_in_place(rel: &mut Rel) {
             && uses.count * nodes(body).max(nodes(&definition)) <= INLINED_NODES_MAX
             && !has_volatile(&mut definition);
         if (once || asked) && !is_correlated(&mut definition) {
+            if has_volatile(&mut definition) {
+                // It is computed for all of its rows, whatever its reader wants: no condition is moved through a LIMIT.
+                let (columns, input) = (definition.columns.clone(), Box::new(definition));
+                definition = Rel::new(Node::Limit { input, limit: None, offset: None, ties: None }, columns);
+            }
             inline(body, id, &definition);
             kept.iter_mut().for_each(|(_, later)| inline(later, id, &definition));
         } else {

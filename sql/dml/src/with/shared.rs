@@ -180,6 +180,8 @@ fn each_relation(query: &Query, visit: &mut dyn FnMut(&Relation)) {
         query
             .ctes
             .iter()
+            // Rules pass WITH queries on like this, also those that nothing reads.
+            .filter(|cte| !matches!(cte.query.body, Relation::CteScan { .. }))
             .flat_map(|cte| [&cte.query].into_iter().chain(&cte.recursive))
             .for_each(|query| in_query(query, visit));
         in_relation(&query.body, visit);

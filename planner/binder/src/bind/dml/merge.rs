@@ -300,7 +300,11 @@ impl Binder<'_> {
         exprs.push(number);
         fields.push(Field { name: "action".to_owned(), sql_type: SqlType::new(Oid::INT4), origin: (0, 0) });
         let chosen = column(place, &fields[place]);
-        let numbered = Rows::Project { input: Box::new(joined), exprs, fields: fields.clone() };
+        let mut numbered = Rows::Project { input: Box::new(joined), exprs, fields: fields.clone() };
+        if actions.is_empty() {
+            // The source runs all the same. No condition is moved through a LIMIT, so the planner does not learn that none holds.
+            numbered = Rows::Limit { input: Box::new(numbered), limit: None, offset: None, with_ties: None };
+        }
         let condition = Expr::IsNull { input: Box::new(chosen.clone()), negated: true };
         let input = Box::new(Rows::Filter { input: Box::new(numbered), condition });
         let mut fields = table_fields(&target.table);
