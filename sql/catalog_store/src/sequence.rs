@@ -43,33 +43,22 @@ pub struct OwnSequence {
     pub position: Position,
     /// How often the transaction has restarted it.
     restarts: u32,
-    /// Where it stood before; `None` for one that the transaction has made.
-    before: Option<Position>,
 }
 
 impl OwnSequence {
     /// A sequence that the transaction has just made.
     pub fn new(position: Position) -> Self {
-        Self { position, restarts: 0, before: None }
+        Self { position, restarts: 0 }
     }
 
-    /// The sequence restarted at a position. `present` is what the transaction knew of it; `before` counts if nothing.
-    pub fn restarted(present: Option<Self>, position: Position, before: Position) -> Self {
-        match present {
-            Some(present) => Self { position, restarts: present.restarts + 1, ..present },
-            None => Self { position, restarts: 1, before: Some(before) },
-        }
+    /// The sequence restarted at a position. `present` is what the transaction knew of it.
+    pub fn restarted(present: Option<Self>, position: Position) -> Self {
+        Self { position, restarts: present.map_or(1, |present| present.restarts + 1) }
     }
 
-    /// The sequence after a rollback to a savepoint, at which it was `saved`; `None` if it is gone. The lock stays.
-    pub fn rolled_back(self, saved: Option<Self>) -> Option<Self> {
-        match (saved, self.before) {
-            // Values taken since are not given back.
-            (Some(saved), _) if saved.restarts == self.restarts => Some(self),
-            (Some(saved), _) => Some(saved),
-            (None, Some(before)) => Some(Self { position: before, restarts: 0, before: self.before }),
-            (None, None) => None,
-        }
+    /// The sequence after a rollback to a savepoint, at which it was `saved`. Values taken since a restart that stays are not given back.
+    pub fn rolled_back(self, saved: Self) -> Self {
+        if saved.restarts == self.restarts { self } else { saved }
     }
 }
 

@@ -223,7 +223,7 @@ impl Changes<'_> {
                 None => self.store.sequences().take_back(stored, &present).await,
             };
             self.txn.kv.put(key, position.encode());
-            self.own_position(sequence.oid, position, position);
+            self.own_position(sequence.oid, position);
             check_value("RESTART", position.value, sequence.min, sequence.max)?;
         }
         self.store.sequences().forget(sequence.oid);
@@ -235,23 +235,23 @@ impl Changes<'_> {
         let key = catalog_store::sequence_key(sequence);
         catalog_store::sequence::lock_position(self.txn.kv, &key).await?;
         let stored = catalog_store::sequence::read_position(self.txn.kv, sequence).await?;
-        let before = match self.draft.catalog.get(sequence) {
-            Some(Descriptor::Sequence(present)) => self.store.sequences().take_back(stored, present).await,
-            _ => stored,
-        };
+        if let Some(Descriptor::Sequence(present)) = self.draft.catalog.get(sequence) {
+            // For a rollback to hand out.
+            self.store.sequences().take_back(stored, present).await;
+        }
         let position = Position { value, called: false };
         self.txn.kv.put(key, position.encode());
-        self.own_position(sequence, position, before);
+        self.own_position(sequence, position);
         self.store.sequences().forget(sequence);
         Ok(())
     }
 
     /// The transaction holds the lock on the position, so until it commits it takes values from here.
-    fn own_position(&self, sequence: Oid, position: Position, before: Position) {
+    fn own_position(&self, sequence: Oid, position: Position) {
         if let Some(host) = &self.own_sequences {
             let mut own = host.own.lock();
             let present = own.get(&sequence).copied();
-            own.insert(sequence, OwnSequence::restarted(present, position, before));
+            own.insert(sequence, OwnSequence::restarted(present, position));
         }
     }
 }

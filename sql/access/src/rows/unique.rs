@@ -176,8 +176,7 @@ impl TableWriter {
         env: &mut WriteEnv<'_>,
     ) -> SqlResult<Option<Conflict>> {
         // A deferrable arbiter is an error only for a row that has found no conflict in the indexes before it.
-        let all = self.indexes.iter().map(|plan| plan.index.id);
-        let deferrable = all.filter(|index| is_arbiter(*index, arbiters) && self.may_wait(*index)).min();
+        let deferrable = self.first_deferrable(arbiters);
         let (indexes, keys): (Vec<IndexId>, Vec<Bytes>) = self
             .unique_keys(new)
             .filter(|(index, _)| is_arbiter(*index, arbiters) && deferrable.is_none_or(|first| *index < first))
@@ -229,13 +228,20 @@ impl TableWriter {
         }
         let exclusions = self.indexes.iter().filter(|plan| plan.exclusion.is_some());
         for plan in exclusions.filter(|plan| is_arbiter(plan.index.id, arbiters)) {
-            self.check_arbiter(plan.index.id)?;
+            if self.first_deferrable(arbiters).is_some_and(|first| first <= plan.index.id) {
+                continue;
+            }
             if let Some((row_key, _)) = Box::pin(self.excluding(plan, (&new.key, &new.row), env)).await? {
                 env.txn.restore_locks(prior).await;
                 return row_in_the_way(row_key, None, locks, env).await;
             }
         }
         Ok(Found::Free)
+    }
+
+    fn first_deferrable(&self, arbiters: Option<&[IndexId]>) -> Option<IndexId> {
+        let all = self.indexes.iter().map(|plan| plan.index.id);
+        all.filter(|index| is_arbiter(*index, arbiters) && self.may_wait(*index)).min()
     }
 
     /// 55000 if ON CONFLICT goes by an index whose check may wait.

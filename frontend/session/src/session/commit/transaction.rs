@@ -232,12 +232,14 @@ impl Transaction {
         Ok((savepoint.settings, savepoint.number, savepoint.host.clone()))
     }
 
-    /// Gives back the locks taken since the newest savepoint, after a rollback to it. Those on the system's own rows stay, as a
-    /// sequence keeps its position. The exception is the catalog's lock: its changes are gone.
+    /// Gives back the locks taken since the newest savepoint, after a rollback to it. Those on the system's own rows stay, but for
+    /// the catalog's and those of sequences: their changes are gone.
     pub(crate) async fn release_locks(&mut self) {
         let Some(savepoint) = self.savepoints.last() else { return };
-        let catalog = catalog_store::version_key();
-        let stays = |key: &Bytes| proto::table_id(key) == Some(proto::SYSTEM_STORAGE) && *key != catalog;
+        let (catalog, (first, end)) = (catalog_store::version_key(), catalog_store::sequence_span());
+        let stays = |key: &Bytes| {
+            proto::table_id(key) == Some(proto::SYSTEM_STORAGE) && *key != catalog && !(&first..&end).contains(&key)
+        };
         self.kv.release_locks_since(savepoint.kv, stays).await;
     }
 

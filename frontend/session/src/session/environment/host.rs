@@ -248,9 +248,12 @@ impl SessionHost {
     pub(crate) async fn rollback_to(&self, mark: &HostMark) {
         self.own_sequences.lock().retain(|sequence, present| {
             let saved = mark.own_sequences.iter().find(|(known, _)| known == sequence).map(|(_, saved)| *saved);
-            let restored = present.rolled_back(saved);
-            *present = restored.unwrap_or(*present);
-            restored.is_some()
+            match saved {
+                Some(saved) => *present = present.rolled_back(saved),
+                // Its lock goes too, so others draw from it again.
+                None => self.engine.sequences().give_back(*sequence),
+            }
+            saved.is_some()
         });
         self.said.lock().rollback_to(mark.said);
         self.advisory.end_transaction(mark.advisory).await;
@@ -261,9 +264,6 @@ impl SessionHost {
         self.end_number(false);
         self.end_changes(false).await;
         self.rollback_to(&HostMark::default()).await;
-        for (sequence, _) in self.own_sequences.lock().drain() {
-            self.engine.sequences().give_back(sequence);
-        }
     }
 
     /// DISCARD SEQUENCES.
