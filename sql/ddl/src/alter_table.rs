@@ -34,7 +34,10 @@ impl Changes<'_> {
             None => return Err(self.draft.undefined_relation(name)),
         };
         if !matches!(actions, [AlterTable::RenameColumn { .. } | AlterTable::RenameConstraint { .. }]) {
-            self.check_not_waiting(&table, "ALTER TABLE")?;
+            match !only && actions.iter().any(|action| reaches_children(action, &table)) {
+                true => self.check_none_waiting(&table, "ALTER TABLE")?,
+                false => self.check_not_waiting(&table, "ALTER TABLE")?,
+            }
         }
         match actions {
             [AlterTable::SplitAt(rows)] => return self.split_at(&table, rows).await,
@@ -456,4 +459,19 @@ fn check_action(kind: RelationKind, name: &str, action: &AlterTable) -> SqlResul
     let message = format!("ALTER action {word} cannot be performed on relation \"{name}\"");
     Err(SqlError::new(SqlState::WrongObjectType, message)
         .with_detail(format!("This operation is not supported for {kinds}.")))
+}
+
+/// Whether an action changes the columns or constraints of the tables below too.
+fn reaches_children(action: &AlterTable, table: &TableDescriptor) -> bool {
+    match action {
+        AlterTable::AddConstraint(constraint) => {
+            table.family.is_partitioned() || matches!(constraint.kind, plan::ConstraintDefinitionKind::Check { .. })
+        }
+        AlterTable::AddColumn { .. }
+        | AlterTable::DropColumn { .. }
+        | AlterTable::SetType { .. }
+        | AlterTable::SetDefault { .. }
+        | AlterTable::SetNotNull { .. } => true,
+        _ => false,
+    }
 }

@@ -95,9 +95,7 @@ impl Draft {
                 self.check_new(&rights, &index.table.schema)
             }
             Ddl::Reindex { target, name, .. } => self.check_reindex(&rights, *target, name),
-            Ddl::Truncate { tables, restart_identity, cascade } => {
-                self.check_truncate(&rights, tables, *restart_identity, *cascade)
-            }
+            Ddl::Truncate { tables, cascade, .. } => self.check_truncate(&rights, tables, *cascade),
             Ddl::AlterType { name, .. } => self.check_owns_type(&rights, name),
             Ddl::DropTypes { names, .. } => names.iter().try_for_each(|name| self.check_owns_type(&rights, name)),
             Ddl::Statistics(change) => self.check_statistics(&rights, change),
@@ -280,33 +278,21 @@ impl Draft {
     }
 
     /// The privilege on a table covers its partitions and children, but not the tables that refer to it.
-    fn check_truncate(
-        &self,
-        rights: &Rights<'_>,
-        named: &[(Oid, bool)],
-        restarts_identity: bool,
-        cascades: bool,
-    ) -> SqlResult<()> {
-        let (mut tables, mut checked) =
-            (with_descendants(named, &self.catalog), Vec::from_iter(named.iter().map(|(table, _)| *table)));
-        for [table, _] in if cascades { referring_to(&tables, &self.catalog) } else { Vec::new() } {
-            checked.push(table.oid);
-            tables.push(table);
+    fn check_truncate(&self, rights: &Rights<'_>, named: &[(Oid, bool)], cascades: bool) -> SqlResult<()> {
+        let reached = cascades.then(|| referring_to(&with_descendants(named, &self.catalog), &self.catalog));
+        let reached = reached.iter().flatten().map(|[table, _]| table.oid);
+        let tables = named.iter().map(|(table, _)| *table).chain(reached);
+        tables
+            .filter_map(|table| self.catalog.get(table))
+            .try_for_each(|table| rights.check(table, Privileges::TRUNCATE))
+    }
+
+    /// RESTART IDENTITY is for the owner of the sequence.
+    pub(crate) fn check_may_restart(&self, sequence: &Arc<SequenceDescriptor>) -> SqlResult<()> {
+        match self.actor.superuser || self.rights().owns(&Descriptor::Sequence(Arc::clone(sequence))) {
+            true => Ok(()),
+            false => Err(must_own("sequence", &sequence.name)),
         }
-        checked
-            .iter()
-            .filter_map(|table| self.catalog.get(*table))
-            .try_for_each(|table| rights.check(table, Privileges::TRUNCATE))?;
-        let is_restarted = |sequence: &&Arc<SequenceDescriptor>| {
-            restarts_identity
-                && sequence.owned_by.is_some_and(|(owner, _)| tables.iter().any(|table| table.oid == owner))
-        };
-        let is_foreign =
-            |sequence: &&Arc<SequenceDescriptor>| !rights.owns(&Descriptor::Sequence(Arc::clone(sequence)));
-        self.sequences()
-            .filter(is_restarted)
-            .find(is_foreign)
-            .map_or(Ok(()), |sequence| Err(must_own("sequence", &sequence.name)))
     }
 
     /// 42501 unless the present user may call a function that a trigger, operator or aggregate is to call.

@@ -276,6 +276,12 @@ impl<'a> Changes<'a> {
         Err(SqlError::new(SqlState::ObjectInUse, message))
     }
 
+    /// The same for the table and all that are below it.
+    pub(crate) fn check_none_waiting(&self, table: &TableDescriptor, what: &str) -> SqlResult<()> {
+        let tables = access::partitions::with_descendants(&[(table.oid, false)], &self.draft.catalog);
+        tables.iter().try_for_each(|table| self.check_not_waiting(table, what))
+    }
+
     /// Waits for every transaction that has written the table and keeps new writers out.
     pub(crate) async fn lock_table(&mut self, table: &TableDescriptor) -> SqlResult<()> {
         if self.allows_writers || self.is_reserved(table) {

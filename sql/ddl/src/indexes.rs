@@ -79,7 +79,10 @@ impl Changes<'_> {
             let message = format!("cannot create index on partitioned table \"{}\" concurrently", table.name);
             return Err(SqlError::new(SqlState::FeatureNotSupported, message));
         }
-        self.check_not_waiting(&table, "CREATE INDEX")?;
+        match table.family.is_partitioned() && !definition.only {
+            true => self.check_none_waiting(&table, "CREATE INDEX")?,
+            false => self.check_not_waiting(&table, "CREATE INDEX")?,
+        }
         self.lock_table(&table).await?;
         let mut table = TableDescriptor::clone(&table);
         let columns = definition.keys.iter().map(|key| self.draft.index_column(&table, definition.method, key));

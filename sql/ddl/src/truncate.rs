@@ -29,8 +29,10 @@ impl Changes<'_> {
             self.lost = LostShards::for_truncate(self.store.client()).await?;
         }
         for oid in &tables {
+            self.check_not_waiting(&*self.draft.table(*oid)?, "TRUNCATE")?;
+        }
+        for oid in &tables {
             let table = self.draft.table(*oid)?;
-            self.check_not_waiting(&table, "TRUNCATE")?;
             let is_lost = self.lost.give_up(&table);
             self.lock_table(&table).await?;
             let mut table = TableDescriptor::clone(&table);
@@ -64,10 +66,9 @@ impl Changes<'_> {
     async fn restart_owned(&mut self, table: Oid) -> SqlResult<()> {
         let owned =
             |sequence: &&Arc<catalog::SequenceDescriptor>| sequence.owned_by.is_some_and(|(owner, _)| owner == table);
-        let sequences: Vec<(Oid, i64)> =
-            self.draft.sequences().filter(owned).map(|sequence| (sequence.oid, sequence.start)).collect();
-        for (oid, start) in sequences {
-            self.restart_sequence(oid, start).await?;
+        for sequence in self.draft.sequences().filter(owned).cloned().collect::<Vec<_>>() {
+            self.draft.check_may_restart(&sequence)?;
+            self.restart_sequence(sequence.oid, sequence.start).await?;
         }
         Ok(())
     }
