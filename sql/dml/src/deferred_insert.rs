@@ -10,7 +10,6 @@ use types::Datum;
 
 use crate::{
     At, ChangePlan, Dml, Host, Prefetcher, Written,
-    events::EventQueue,
     pipeline::{Batch, Pipeline, Progress, Row},
     source::Source,
     statement::Scope,
@@ -112,5 +111,5 @@ impl DeferredInsert {
 
 fn scope_of(plan: &ChangePlan) -> Scope {
     assert!(plan.traits.recording.is_none(), "a deferred statement watches no table");
-    Scope { events: EventQueue::new(plan.shortcuts), watch: None }
+    Scope::new(plan.shortcuts, None)
 }

@@ -58,14 +58,20 @@ pub(crate) struct Scope {
     pub(crate) events: EventQueue,
     /// That of the change which is running. A referential action has its own.
     pub(crate) watch: Option<WatchId>,
+    /// The row of WHERE CURRENT OF as it was before the changes in the WITH.
+    pub(crate) cursor_row: Option<Box<crate::pipeline::Row>>,
 }
 
 impl Scope {
+    pub(crate) fn new(shortcuts: settings::Shortcuts, watch: Option<WatchId>) -> Self {
+        Self { events: EventQueue::new(shortcuts), watch, cursor_row: None }
+    }
+
     pub(crate) fn begin(host: &mut dyn Host, plan: &ChangePlan) -> Self {
         if plan.shortcuts.small_thresholds {
             host.txn().flush_from(1);
         }
-        Self { events: EventQueue::new(plan.shortcuts), watch: plan.watch(host) }
+        Self::new(plan.shortcuts, plan.watch(host))
     }
 
     /// Fires the events, unless the changes have failed.

@@ -39,6 +39,11 @@ pub struct RowVersion {
     pub(crate) system: system_column::RowVersion,
 }
 
+/// Whether a trigger has answered with the very row that it was given. One that has assigned a field has not, whatever the value.
+pub fn is_untouched(given: &Datum, answer: &Datum) -> bool {
+    matches!((given, answer), (Datum::Record(given), Datum::Record(answer)) if std::ptr::eq::<[_]>(&**given, &**answer))
+}
+
 impl RowVersion {
     /// For an event that has no such row.
     pub fn absent() -> Self {

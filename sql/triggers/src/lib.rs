@@ -6,7 +6,7 @@ mod firing;
 mod table;
 
 use catalog::{Catalog, Language, RoutineDescriptor};
-pub use firing::{Firing, RowVersion, TriggerRelation};
+pub use firing::{Firing, RowVersion, TriggerRelation, is_untouched};
 pub use table::{Trigger, Triggers};
 
 /// Whether a routine is known to read and write no table, whatever volatility it declares.

@@ -38,6 +38,8 @@ pub struct ForeignKey {
     index: IndexId,
     /// Of a partition of the parent that was named: the latter.
     pub refers_to_whole: Option<Oid>,
+    /// Among the keys that refer to the parent, one for another partition of the same table comes before it.
+    pub follows_sibling: bool,
     /// How the constraint is known where it was defined: for the whole of a partitioned table.
     defined: Definition,
     /// The partitions of a partitioned parent.
@@ -118,6 +120,7 @@ impl ForeignKey {
         let index = unique_index(&parent, referenced).ok_or_else(missing)?;
         Ok(Some(Self {
             refers_to_whole: None,
+            follows_sibling: false,
             defined: definition_of(&child, constraint, catalog),
             partitions: OnceLock::new(),
             oid: constraint.oid,
@@ -174,13 +177,13 @@ impl ForeignKey {
 
     /// Foreign keys that name a table, of tables that have rows.
     fn naming(table: &TableDescriptor, catalog: &Catalog) -> SqlResult<Vec<Self>> {
-        let mut keys = Vec::new();
+        let (mut keys, mut defined) = (Vec::new(), std::collections::BTreeSet::new());
         for child in &table.referenced_by {
             let child = if *child == table.oid { Some(table) } else { catalog.table(*child).map(|child| &**child) };
             let Some(child) = child.filter(|child| !child.family.is_partitioned()) else { continue };
             for constraint in &child.constraints {
                 if let Some(key) = Self::of(child, constraint, catalog)?.filter(|key| key.parent.oid == table.oid) {
-                    keys.push(key);
+                    keys.push(Self { follows_sibling: !defined.insert(key.defined_as()), ..key });
                 }
             }
         }

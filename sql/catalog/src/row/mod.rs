@@ -23,7 +23,7 @@ pub use fit::{Misfit, misfit};
 pub use missing::missing_text;
 pub use out_of_line::{
     OUT_OF_LINE_MIN, Pointer, full_size, is_unexpanded, is_unread, large_fields, pointer_placeholder, pointers,
-    unexpanded, with_fields, with_pointers, without_pointers,
+    unexpanded, unread, with_fields, with_pointers, without_pointers,
 };
 pub use read::{RawField, RowDecoder, RowReader, decode_row, decode_value, missing_value, writer_of};
 pub use write::{encode_row, encode_stored_row};

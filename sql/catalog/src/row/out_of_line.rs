@@ -140,7 +140,7 @@ pub fn is_unexpanded(error: &SqlError) -> bool {
 }
 
 /// The placeholder for a value that was left out of line. It is not NULL, as the value is not.
-pub(super) fn unread() -> Datum {
+pub fn unread() -> Datum {
     Datum::Text(Arc::clone(&UNREAD))
 }
 

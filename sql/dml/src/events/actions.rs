@@ -14,7 +14,7 @@ use types::{CastContext, Datum, Oid, text::check_domain};
 use super::{
     Kind,
     child_rows::{ChildRows, Parent},
-    fire::{Window, finish_inserts, parent_row},
+    fire::{Window, finish_inserts},
     rules::{self, LeftToAction},
 };
 use crate::{
@@ -77,12 +77,11 @@ impl Window<'_> {
             true => rules::apply(self.host, (key, *is_delete), &events[first], (at, self.scope)).await?,
             false => None,
         };
-        let sets_default = key.action(*is_delete) == ReferentialAction::SetDefault;
         let is_unobserved =
             !plan.traits.is_row_by_row && !plan.traits.writes_first && !plan.traits.effects.reads_snapshot;
         let mut end = first + 1;
         // A parent with many children stays alone, so that memory holds no more than those.
-        if is_unobserved && !has_rules && !sets_default && self.known_children(first).is_some() {
+        if is_unobserved && !has_rules && self.known_children(first).is_some() {
             while end < ahead.end && events[end].joins(&events[first]) && self.known_children(end).is_some() {
                 end += 1;
             }
@@ -94,11 +93,23 @@ impl Window<'_> {
             .iter_mut()
             .zip(current)
             .for_each(|(known, current)| known.confirm(&current, &self.host.change_state().log));
-        if sets_default {
-            // The default may be the key that has gone.
-            self.host.storage(at).check_no_children(key, &parent_row(key, &events[first].values), false).await?;
-        }
         Ok(end)
+    }
+
+    /// After SET DEFAULT: the default may be the key that has gone. The partitions of one table are checked behind the last of them.
+    pub(super) async fn check_defaults(&mut self, at: usize, all: Range<usize>) -> SqlResult<()> {
+        let events = self.events;
+        let follows = |at: usize| matches!(&*events[at].kind, Kind::Parent { key, .. } if key.follows_sibling);
+        if at + 1 < all.end && follows(at + 1) {
+            return Ok(());
+        }
+        let first = (all.start..=at).rfind(|at| !follows(*at)).unwrap_or(all.start);
+        for (at, event) in (first..).zip(&events[first..=at]) {
+            if let Kind::Parent { key, .. } = &*event.kind {
+                self.check_parent(key, at, false).await?;
+            }
+        }
+        Ok(())
     }
 
     async fn change_children(

@@ -13,7 +13,7 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::{
-    Event, EventQueue, Kind,
+    Event, Kind,
     fire::{Window, finish_inserts},
     queue::WINDOW_EVENTS,
 };
@@ -149,7 +149,7 @@ impl DueEvents {
         tables.sort_unstable();
         tables.dedup();
         let watch = host.change_state().log.watch(tables.into(), Recording::Nothing);
-        let mut scope = Scope { events: EventQueue::new(Shortcuts::of(at.eval)), watch: None };
+        let mut scope = Scope::new(Shortcuts::of(at.eval), None);
         let fired = Window::new(host, at, &mut scope, &events).fire().await;
         let fired = finish_inserts(host).await.and(fired);
         assert!(scope.events.is_empty(), "referential actions are never deferred");

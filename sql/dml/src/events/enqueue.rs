@@ -217,7 +217,7 @@ impl Enqueuer<'_> {
         versions: &mut Option<(RowVersion, RowVersion)>,
     ) -> SqlResult<()> {
         let (target, event) = (&self.plan.target, row.step.event());
-        let (table, assigned) = (target.table(row.holder), &self.plan.actions[row.action].assigned);
+        let (table, assigned) = (target.table(row.holder), &self.plan.updated);
         let trigger = &table.triggers.list[number];
         if !trigger.descriptor.events.contains(&event)
             || !trigger.is_about(event, &table.with_outdated(&target.own_columns(row.holder, assigned)))
@@ -264,7 +264,11 @@ impl Enqueuer<'_> {
 
     async fn after_child(&mut self, row: &Row, key: &Arc<ForeignKey>) -> SqlResult<()> {
         let (plan, new) = (self.plan, &row.new.row[..]);
-        if !needs_parent(row, key, plan, self.at.eval) {
+        let is_needed = needs_parent(row, key, plan, self.at.eval);
+        // As in PostgreSQL, the deferred check of a new row keeps DDL off its table even if the reference is NULL.
+        let is_deferred =
+            row.step.inserts() && self.host.change_state().deferred.defers(Some((key.oid, key.deferrable)));
+        if !is_needed && !is_deferred {
             return Ok(());
         }
         let (mut dml, mut stamp) = (self.host.storage(self.at), 0);

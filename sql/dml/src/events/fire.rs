@@ -114,6 +114,10 @@ impl<'w> Window<'w> {
                 Kind::Parent { key, is_delete, .. } => match key.action(*is_delete) {
                     ReferentialAction::NoAction => self.check_parent(key, at, false).await?,
                     ReferentialAction::Restrict => self.check_parent(key, at, true).await?,
+                    ReferentialAction::SetDefault => {
+                        self.act(at..at + 1).await?;
+                        self.check_defaults(at, all.clone()).await?;
+                    }
                     _ => at = self.act(at..all.end).await? - 1,
                 },
                 Kind::Unique { .. } => self.check_unique(event).await?,

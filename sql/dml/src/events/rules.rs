@@ -58,6 +58,8 @@ pub(super) async fn apply(
         }
         own => (own, Vec::new()),
     };
+    // Each partition has an event of its own. The first one's statements are about the rows of all.
+    statements.retain(|_| !key.follows_sibling);
     statements.reverse();
     while let Some(statement) = statements.pop() {
         match statement {
@@ -101,10 +103,8 @@ fn statement(key: &ForeignKey, is_delete: bool, at: At<'_>) -> String {
         let name = |column: &usize| quote_identifier(&key.child.columns[*column].name);
         (1..).zip(columns).map(|(number, column)| format!("{} = {}", name(column), value(number))).collect()
     };
-    let mut conditions = equations(&key.columns, &|number| format!("${number}"));
-    // Each partition has an event of its own.
+    let conditions = equations(&key.columns, &|number| format!("${number}"));
     let only = if table.family.is_partitioned() { "" } else { "ONLY " };
-    conditions.extend(table.family.is_partitioned().then(|| format!("tableoid = {}", key.child.oid.0)));
     let (target, condition) = (format!("{only}{schema}.{}", quote_identifier(&table.name)), conditions.join(" AND "));
     if deletes(key, is_delete) {
         return format!("DELETE FROM {target} WHERE {condition}");

@@ -153,7 +153,12 @@ impl Pipeline<'_> {
         {
             return Ok(Some(Violation::Null(column)));
         }
-        for check in &table.checks {
+        // A row that is only checked may lack the columns that a child by inheritance adds.
+        let is_lacking = row.holder.is_some() && !table.checks.is_empty() && new.iter().any(is_unread);
+        let is_known = |check: &&Check| {
+            !is_lacking || !check.condition.columns().iter().any(|at| new.get(*at).is_some_and(is_unread))
+        };
+        for check in table.checks.iter().filter(is_known) {
             if matches!(self.evaluator().value(&check.condition, new).await?, Datum::Bool(false)) {
                 return Ok(Some(Violation::Check(check.name.as_deref().unwrap_or_default())));
             }
@@ -167,8 +172,11 @@ impl Pipeline<'_> {
         let (table, mut whole) = (self.plan.target.table(row.holder), row.new.row.clone());
         if whole.iter().any(is_unread) {
             let key = if is_written { row.new_key(table)? } else { row.key.clone() };
-            let stored = read_expanded(self.host.txn(), &key, table.decoder.columns()).await?;
-            let stored = table.decoder.decode(&stored.ok_or_else(|| SqlError::internal("a locked row is gone"))?)?;
+            // The statement may have deleted it, and checks it all the same.
+            let stored = match read_expanded(self.host.txn(), &key, table.decoder.columns()).await? {
+                Some(stored) => table.decoder.decode(&stored)?,
+                None => vec![Datum::Null; whole.len()],
+            };
             whole
                 .iter_mut()
                 .zip(stored)

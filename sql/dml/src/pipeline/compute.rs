@@ -4,9 +4,9 @@
 use access::{partitions::partition_of, rows::yield_point};
 use ahash::AHashSet;
 use bytes::Bytes;
-use catalog::{TriggerEvent, TriggerTiming};
+use catalog::{TriggerEvent, TriggerTiming, row::is_unread};
 use sql_error::{SqlError, SqlResult, SqlState};
-use triggers::RowVersion;
+use triggers::{RowVersion, is_untouched};
 use types::Datum;
 
 use super::{Batch, Pipeline, Row, Step, check::Violation};
@@ -55,8 +55,11 @@ impl Pipeline<'_> {
             // As in PostgreSQL, also for a row that is then left alone.
             self.assign_update(&mut row, action).await?;
         }
-        if !is_changeable? {
-            return Ok(());
+        if !matches!(is_changeable, Ok(true)) {
+            if action.event == TriggerEvent::Update {
+                self.check_unwritten(row, action).await?;
+            }
+            return is_changeable.map(drop);
         }
         let (key, before) = (taken.is_some().then(|| row.key.clone()), out.len());
         if action.event == TriggerEvent::Delete {
@@ -74,6 +77,26 @@ impl Pipeline<'_> {
             taken.extend(key);
         }
         Ok(())
+    }
+
+    /// PostgreSQL notices that it has changed a row before only when it locks the row: for a trigger, or else after the checks.
+    #[boxed::future]
+    async fn check_unwritten(&mut self, mut row: Row, action: &Action) -> SqlResult<()> {
+        let table = self.plan.target.table(row.holder);
+        // The columns that only a child by inheritance has are unknown if the row has gone.
+        let assigned = self.plan.target.own_columns(row.holder, &action.assigned);
+        let is_unknown =
+            table.outdated(&assigned).flat_map(|generated| &generated.inputs).any(|at| is_unread(&row.new.row[*at]));
+        if is_unknown || table.triggers.has(TriggerTiming::Before, true, TriggerEvent::Update) {
+            return Ok(());
+        }
+        self.complete_update(&mut row, action).await?;
+        if self.leaves_partition(&row, action)? {
+            return Ok(());
+        }
+        let mut single = Batch::new(vec![row]);
+        self.check_new_rows(&mut single).await;
+        single.take_failure()
     }
 
     /// A statement changes a row once. For MERGE a second time is an error, and so it is for all if a routine has changed it.
@@ -103,6 +126,10 @@ impl Pipeline<'_> {
         let is_merge = plan.is_merge;
         if let Source::Values(rows) = &plan.source {
             self.evaluator().assign(&rows[row.number], &[], (&mut new, None)).await?;
+            // Rules take their rows away before these get any volatile default.
+            if !self.passes_filter(&new).await? {
+                return Ok(false);
+            }
         }
         if !action.computed.columns.is_empty() {
             let input = if is_merge { row.input(&plan.target) } else { row.extra[..].into() };
@@ -115,8 +142,12 @@ impl Pipeline<'_> {
             row.extra = Vec::new();
         }
         row.new.row = new;
-        match &plan.filter {
-            Some(filter) => self.evaluator().holds(filter, &row.new.row).await,
+        Ok(matches!(plan.source, Source::Values(_)) || self.passes_filter(&row.new.row).await?)
+    }
+
+    async fn passes_filter(&mut self, new: &[Datum]) -> SqlResult<bool> {
+        match &self.plan.filter {
+            Some(filter) => self.evaluator().holds(filter, new).await,
             None => Ok(true),
         }
     }
@@ -227,8 +258,7 @@ impl Pipeline<'_> {
         if !table.triggers.has(timing, true, event) {
             return Ok(true);
         }
-        let assigned =
-            table.with_outdated(&self.plan.target.own_columns(row.holder, &self.plan.actions[row.action].assigned));
+        let assigned = table.with_outdated(&self.plan.target.own_columns(row.holder, &self.plan.updated));
         let old = if row.step.inserts() {
             RowVersion::absent()
         } else {
@@ -244,7 +274,7 @@ impl Pipeline<'_> {
             }
             let answer = self.host.fire(&table.triggers.firing(trigger, event, old.clone(), new.clone())).await?;
             let Datum::Record(fields) = &answer else { return Ok(false) };
-            if row.step.deletes() {
+            if row.step.deletes() || is_untouched(&new.row, &answer) {
                 continue;
             }
             row.new.row = fields.iter().map(|(_, value)| value.clone()).collect();

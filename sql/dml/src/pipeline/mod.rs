@@ -128,7 +128,7 @@ impl Batch {
 
 /// Whether an error is a row's own. After a lost connection, a conflict, a lack of resources, a timeout or a fault no row goes on.
 fn is_of_row(error: &SqlError) -> bool {
-    !["08", "40", "53", "55", "57", "58", "XX"].into_iter().any(|class| error.code().starts_with(class))
+    !["08", "40", "53", "55P", "57", "58", "XX"].into_iter().any(|class| error.code().starts_with(class))
 }
 
 /// A change under way.

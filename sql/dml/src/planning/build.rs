@@ -19,7 +19,7 @@ use super::{
     Action, Assignments, ChangePlan, Check, DoUpdate, Effects, Exprs, OnConflict, Output, Target, Traits, has_subquery,
     queries::{all_of, delete_query, source_query, update_query, with_default},
     traits::writes_first,
-    values::{draws_alone, take_inserted_values},
+    values::{draws_alone, filtered_values, may_fail_alone, take_inserted_values},
 };
 use crate::source::{CursorSource, JoinedSource, QuerySource, ScanSource, Source};
 
@@ -157,6 +157,7 @@ impl Builder<'_> {
             ctes,
             action_of,
             traits,
+            updated: Vec::new(),
             shortcuts,
         }
     }
@@ -179,6 +180,7 @@ impl Builder<'_> {
         for action in plan.actions.iter_mut().filter(|action| action.event == TriggerEvent::Update) {
             action.may_move =
                 plan.target.partitions().is_some() && (changes_any || plan.target.is_partitioned_by(&action.assigned));
+            plan.updated.extend(&action.assigned);
         }
         plan.traits = Traits::of(&plan, self.role, self.catalog, self.eval)?;
         if plan.traits.effects.reads_snapshot {
@@ -225,6 +227,14 @@ impl Builder<'_> {
                 .collect()
         };
         plan.source = match rows {
+            None if let Some((rows, condition)) = filtered_values(insert) => {
+                let mut columns = [&insert.columns[..], &visit::columns_of(&condition)].concat();
+                columns.sort_unstable();
+                columns.dedup();
+                (plan.actions, plan.filter) = (vec![Action::insert(insert)], Some(Exprs::one(condition)));
+                let row = |row: &Vec<Expr>| Assignments::new(columns.iter().map(|at| (*at, row[*at].clone())));
+                Source::Values(rows.iter().map(row).collect())
+            }
             None => {
                 let mut insert = insert.clone();
                 take_inserted_values(&mut plan.actions[0], &mut insert, self.catalog);
@@ -362,7 +372,7 @@ impl Builder<'_> {
     }
 
     /// Has an action take values for some columns from those of a query, beginning at a position. A value that depends on the rows
-    /// written so far, or on their draws from a sequence, leaves the query, which answers what it is computed from instead.
+    /// written so far, or that may fail, leaves the query, which answers what it is computed from instead.
     fn take_values(
         &self,
         action: &mut Action,
@@ -375,7 +385,8 @@ impl Builder<'_> {
         };
         let sees_writes = |node: &Expr| matches!(node, Expr::Routine(call) if Effects::of_routine(&call.routine, self.catalog).sees_writes);
         for (column, position) in columns.iter().zip(first..) {
-            if !plan::walk::any(&exprs[position], &mut |node| sees_writes(node)) && !draws_alone(&exprs[position]) {
+            let value = &exprs[position];
+            if !plan::walk::any(value, &mut |node| sees_writes(node)) && !draws_alone(value) && !may_fail_alone(value) {
                 action.given.push((*column, position - target.table.columns.len()));
                 continue;
             }

@@ -50,6 +50,8 @@ pub struct ChangePlan {
     /// The foreign key whose action this is.
     pub(crate) action_of: Option<Arc<ForeignKey>>,
     pub(crate) traits: Traits,
+    /// The columns that any of its actions updates. A trigger with UPDATE OF goes by these, whichever action a row has.
+    pub(crate) updated: Vec<usize>,
     pub(crate) shortcuts: Shortcuts,
 }
 

@@ -1,6 +1,11 @@
 //! The queries whose rows a statement inserts, updates or deletes, if it does not find them by itself.
 
-use plan::{Cte, Delete, Expr, Field, Insert, InsertSource, JoinKind, Query, Relation, Statement, TableScan, Update};
+use std::collections::BTreeSet;
+
+use plan::{
+    Cte, Delete, Expr, Field, Insert, InsertSource, JoinKind, Query, Relation, Statement, TableScan, Update,
+    visit::columns_of,
+};
 use sql_error::{SqlError, SqlResult};
 use types::SqlType;
 
@@ -40,15 +45,18 @@ pub(crate) fn source_query(insert: &Insert) -> SqlResult<Query> {
 /// The rows of an UPDATE: the target's columns, those of FROM, and the new values.
 pub(crate) fn update_query(update: &Update) -> Query {
     let values = update.assignments.iter().map(|(at, value)| with_default(value, *at, &update.defaults));
-    let (rows, fields) =
-        joined((&update.target, update.view.as_deref()), update.from.as_ref(), update.condition.as_ref());
+    let read = update.assignments.iter().map(|(_, value)| value).chain(&update.condition);
+    let read = read.chain(update.returning.iter().flat_map(|returning| &returning.exprs));
+    let from = update.from.as_ref().map(|from| only_read(from, update.target.fields.len(), read));
+    let (rows, fields) = joined((&update.target, update.view.as_deref()), from, update.condition.as_ref());
     projected(&update.ctes, rows, fields, values)
 }
 
 /// The rows of a DELETE: the target's columns and those of USING.
 pub(crate) fn delete_query(delete: &Delete) -> Query {
-    let (rows, fields) =
-        joined((&delete.target, delete.view.as_deref()), delete.using.as_ref(), delete.condition.as_ref());
+    let read = delete.returning.iter().flat_map(|returning| &returning.exprs).chain(&delete.condition);
+    let using = delete.using.as_ref().map(|using| only_read(using, delete.target.fields.len(), read));
+    let (rows, fields) = joined((&delete.target, delete.view.as_deref()), using, delete.condition.as_ref());
     projected(&delete.ctes, rows, fields, [])
 }
 
@@ -71,16 +79,50 @@ pub(crate) fn all_of(ctes: &[Cte], rows: &Relation) -> Query {
     projected(ctes, rows.clone(), plan::fields_of(rows), [])
 }
 
+/// FROM, whose columns begin at `first`, with NULL in those of its subqueries that no expression reads: computing them might fail.
+fn only_read<'e>(from: &Relation, first: usize, exprs: impl Iterator<Item = &'e Expr>) -> Relation {
+    fn narrow(rows: &mut Relation, first: usize, read: &BTreeSet<usize>) {
+        match rows {
+            Relation::Join { left, right, on: None, .. }
+                if matches!(**right, Relation::Scan(_)) || is_subquery(right) =>
+            {
+                narrow(right, first + plan::fields_of(left).len(), read);
+                narrow(left, first, read);
+            }
+            rows if is_subquery(rows) => {
+                let fields = plan::fields_of(rows);
+                let value = |(index, field): (usize, &Field)| match read.contains(&(first + index)) {
+                    true => Expr::Column { index, sql_type: field.sql_type },
+                    false => Expr::null(field.sql_type),
+                };
+                if (first..first + fields.len()).any(|at| !read.contains(&at)) {
+                    let (exprs, input) = (fields.iter().enumerate().map(value).collect(), Box::new(rows.clone()));
+                    *rows = Relation::Project { input, exprs, fields };
+                }
+            }
+            _ => {}
+        }
+    }
+    let mut from = from.clone();
+    narrow(&mut from, first, &exprs.flat_map(columns_of).collect());
+    from
+}
+
+/// One that reads nothing to its left.
+fn is_subquery(rows: &Relation) -> bool {
+    matches!(rows, Relation::Derived { lateral: false, .. } | Relation::CteScan { .. })
+}
+
 fn joined(
     (target, view): (&TableScan, Option<&Relation>),
-    from: Option<&Relation>,
+    from: Option<Relation>,
     condition: Option<&Expr>,
 ) -> (Relation, Vec<Field>) {
     let (mut rows, mut fields) =
         (view.cloned().unwrap_or_else(|| Relation::Scan(target.clone())), target.fields.clone());
     if let Some(from) = from {
-        fields.extend(plan::fields_of(from));
-        rows = Relation::Join { left: Box::new(rows), right: Box::new(from.clone()), kind: JoinKind::Inner, on: None };
+        fields.extend(plan::fields_of(&from));
+        rows = Relation::Join { left: Box::new(rows), right: Box::new(from), kind: JoinKind::Inner, on: None };
     }
     if let Some(condition) = condition {
         rows = Relation::Filter { input: Box::new(rows), condition: condition.clone() };

@@ -47,7 +47,7 @@ pub(crate) struct Generated {
     pub(crate) column: usize,
     pub(crate) value: Exprs,
     /// Positions of the columns that it is computed from.
-    inputs: Vec<usize>,
+    pub(crate) inputs: Vec<usize>,
 }
 
 /// What hears of a changed row when the statement ends.

@@ -6,7 +6,7 @@ use plan::{Expr, walk::any};
 use settings::Shortcut;
 use sql_error::SqlResult;
 
-use super::{ChangePlan, Effects, Exprs, Role};
+use super::{Action, ChangePlan, Effects, Exprs, Role};
 use crate::{source::Source, write_log::Recording};
 
 /// Rows of a statement beyond which it fills a round trip by itself, and is not deferred.
@@ -71,9 +71,8 @@ impl Traits {
             _ if has_code && !only_inserts && !named.descriptor().is_view() => Some(Recording::Nested),
             _ => (!keeps_parents).then_some(Recording::Nothing),
         };
-        let reads_sequence = plan.returning.iter().flat_map(|output| &output.exprs.list).any(uses_sequence);
         Ok(Self {
-            is_row_by_row: stages.sees_writes || reads_sequence || !plan.shortcuts.allow(Shortcut::Batches),
+            is_row_by_row: stages.sees_writes || draws_in_later_stage(plan) || !plan.shortcuts.allow(Shortcut::Batches),
             is_deferrable: keeps_parents && is_deferrable(plan),
             effects,
             has_triggers,
@@ -147,8 +146,18 @@ fn changes_parents(plan: &ChangePlan) -> bool {
 
 /// Whether an expression's value depends on how many values the rows before have drawn.
 pub(super) fn uses_sequence(expr: &Expr) -> bool {
-    let names = ["currval", "lastval", "nextval", "setval"];
+    let names = ["currval", "lastval", "nextval", "setval", "identity.next"];
     any(expr, &mut |node| matches!(node, Expr::Call { function, .. } if names.contains(&function.name)))
+}
+
+/// Whether a row uses a sequence behind the stage that computes it. In a batch the rows after it would have drawn first.
+fn draws_in_later_stage(plan: &ChangePlan) -> bool {
+    let draws = |action: &Action| action.computed.values.list.iter().any(uses_sequence);
+    let is_drawn_first =
+        |insert: &Action| draws(insert) || plan.source.exprs().iter().flat_map(|exprs| &exprs.list).any(uses_sequence);
+    plan.returning.iter().flat_map(|output| &output.exprs.list).any(uses_sequence)
+        || (plan.on_conflict.is_some()
+            && matches!(&plan.actions[..], [insert, update] if draws(update) && is_drawn_first(insert)))
 }
 
 /// Whether an INSERT without code can be answered from its values alone, unless it fails.
@@ -157,14 +166,14 @@ fn is_deferrable(plan: &ChangePlan) -> bool {
     let returned = plan.returning.iter().map(|output| &output.exprs);
     let mut computed =
         rows.iter().chain([&action.computed]).map(|row| &row.values).chain(returned).flat_map(|exprs| &exprs.list);
-    let reads_sequence = || plan.returning.iter().flat_map(|output| &output.exprs.list).any(uses_sequence);
     rows.len() <= DEFERRED_ROWS_MAX
         && plan.shortcuts.allow(Shortcut::DeferredInserts)
         && plan.on_conflict.is_none()
+        && plan.filter.is_none()
         && plan.target.members.is_none()
         && action.new_policies.is_empty()
         && plan.target.named.outgoing.iter().all(|key| !key.parent.family.is_partitioned())
-        && (rows.len() == 1 || !reads_sequence())
+        && (rows.len() == 1 || !draws_in_later_stage(plan))
         && !computed.any(has_outside_effects)
 }
 

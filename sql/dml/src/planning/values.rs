@@ -18,11 +18,8 @@ pub(super) fn take_inserted_values(action: &mut Action, insert: &mut Insert, cat
     // Rules make a query of what was written as VALUES.
     let was_values = is_of_rule || is_values(input);
     let sees_writes = |value: &Expr| !has_subquery(value) && Effects::of_expr(value, catalog).sees_writes;
-    let is_taken = |value: &Expr| {
-        (was_values && sees_writes(value))
-            || draws_alone(value)
-            || (is_sorted && is_leaky(value) && !needs_session(value))
-    };
+    let is_taken =
+        |value: &Expr| (was_values && sees_writes(value)) || draws_alone(value) || (is_sorted && may_fail_alone(value));
     let (taken, given) = action.given.iter().partition::<Vec<(usize, usize)>, _>(|(_, at)| is_taken(&exprs[*at]));
     if taken.is_empty() {
         return;
@@ -49,6 +46,36 @@ pub(super) fn take_inserted_values(action: &mut Action, insert: &mut Insert, cat
 /// Whether a value draws from a sequence, and needs neither a subquery nor a routine.
 pub(super) fn draws_alone(value: &Expr) -> bool {
     uses_sequence(value) && !needs_session(value)
+}
+
+/// The same for one that may fail.
+pub(super) fn may_fail_alone(value: &Expr) -> bool {
+    is_leaky(value) && !needs_session(value)
+}
+
+/// The several rows of VALUES, with a value for each of the table's columns, and the condition that rules have put on them.
+pub(super) fn filtered_values(insert: &Insert) -> Option<(&[Vec<Expr>], Expr)> {
+    let InsertSource::Query(query) = &insert.source else { return None };
+    let Relation::Project { input, exprs, .. } = &query.body else { return None };
+    let is_column = |(expr, at): (&Expr, &usize)| matches!(expr, Expr::Column { index, .. } if index == at);
+    let (mut rows, mut conditions) = (&**input, Vec::new());
+    while let Relation::Filter { input, condition } = rows {
+        conditions.insert(0, condition.clone());
+        rows = input;
+    }
+    let is_filtered = !conditions.is_empty() && exprs.iter().zip(&insert.columns).all(is_column);
+    let condition = Some(Expr::And(conditions)).filter(|all| is_filtered && !has_subquery(all))?;
+    let is_generated = |at: &usize| insert.generated.iter().any(|(column, _)| column == at);
+    if let Relation::Project { input, .. } = rows
+        && !visit::columns_of(&condition).iter().any(is_generated)
+    {
+        rows = input;
+    }
+    let Relation::Values { rows, fields } = rows else { return None };
+    let is_of_rule = fields.iter().all(|field| field.origin.0 == insert.table.oid.0);
+    // A WITH query is computed once only for the subqueries of one query.
+    let reads_with = !insert.ctes.is_empty() && rows.iter().flatten().any(has_subquery);
+    (is_of_rule && rows.len() > 1 && !reads_with).then_some((rows, condition))
 }
 
 fn is_values(rows: &Relation) -> bool {

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use catalog::{SystemColumns, system_column::WrittenRow};
-use plan::{CursorName, TableScan};
+use plan::{CursorName, Statement, TableScan};
 use proto::kv::LockMode;
 use sql_error::SqlResult;
 use types::Datum;
@@ -30,7 +30,11 @@ impl CursorSource {
     #[boxed::future]
     pub(super) async fn drain(&self, pipeline: &mut Pipeline<'_>) -> SqlResult<()> {
         let (plan, at) = (pipeline.plan, pipeline.at);
-        let Some(key) = key_under(pipeline.host, (&self.name, &self.scan), at)? else { return Ok(()) };
+        let earlier = pipeline.scope.cursor_row.take();
+        let key = key_under(pipeline.host, (&self.name, &self.scan), at)?;
+        if key.is_none() && earlier.is_none() {
+            return Ok(());
+        }
         let joined = match &self.from {
             Some(from) => all_rows(pipeline.host, &from.query, at.params).await?,
             None => vec![Vec::new()],
@@ -38,11 +42,18 @@ impl CursorSource {
         if joined.is_empty() {
             return Ok(());
         }
-        let mut dml = pipeline.storage();
-        let locked = dml.write_env().lock(std::slice::from_ref(&key), LockMode::Update).await?.swap_remove(0);
-        dml.check_serializable(locked.newer_than_snapshot, false)?;
-        let Some(value) = locked.value else { return Ok(()) };
-        let mut row = decoded(pipeline.host, (&plan.target, plan.system), (key, value), at).await?;
+        let mut row = match (earlier.filter(|row| pipeline.writer_of(&row.key).is_some()), key) {
+            // The statement finds it as it was, and then leaves it alone.
+            (Some(earlier), _) => plan.target.bind(earlier.holder, at.catalog(), at.eval).map(|_| *earlier)?,
+            (None, Some(key)) => {
+                let mut dml = pipeline.storage();
+                let locked = dml.write_env().lock(std::slice::from_ref(&key), LockMode::Update).await?.swap_remove(0);
+                dml.check_serializable(locked.newer_than_snapshot, false)?;
+                let Some(value) = locked.value else { return Ok(()) };
+                decoded(pipeline.host, (&plan.target, plan.system), (key, value), at).await?
+            }
+            (None, None) => return Ok(()),
+        };
         for values in joined {
             row.extra.truncate(plan.system.len());
             row.extra.extend(values);
@@ -65,10 +76,28 @@ pub(crate) async fn row_under(
     at: At<'_>,
 ) -> SqlResult<Option<Vec<Datum>>> {
     let Some(key) = key_under(host, (name, scan), at)? else { return Ok(None) };
+    Ok(row_at(host, key, scan, at).await?.map(|(row, target)| row.input(&target).into_owned()))
+}
+
+/// The row of a change with WHERE CURRENT OF, before other parts of its statement run. The change itself reports a cursor without one.
+pub(crate) async fn row_before_parts(
+    host: &mut dyn Host,
+    change: &Statement,
+    at: At<'_>,
+) -> SqlResult<Option<Box<Row>>> {
+    let (name, scan) = match change {
+        Statement::Update(update) => (&update.cursor, &update.target),
+        Statement::Delete(delete) => (&delete.cursor, &delete.target),
+        _ => return Ok(None),
+    };
+    let Some(key) = name.as_ref().and_then(|name| key_under(host, (name, scan), at).ok()?) else { return Ok(None) };
+    Ok(row_at(host, key, scan, at).await?.map(|(row, _)| Box::new(row)))
+}
+
+async fn row_at(host: &mut dyn Host, key: Bytes, scan: &TableScan, at: At<'_>) -> SqlResult<Option<(Row, Target)>> {
     let Some(value) = host.txn().get(std::slice::from_ref(&key)).await?.swap_remove(0) else { return Ok(None) };
     let target = Target::new(&scan.table, scan.members.as_ref(), at.catalog(), at.eval)?;
-    let row = decoded(host, (&target, scan.system), (key, value), at).await?;
-    Ok(Some(row.input(&target).into_owned()))
+    Ok(Some((decoded(host, (&target, scan.system), (key, value), at).await?, target)))
 }
 
 fn key_under(host: &mut dyn Host, (name, scan): (&CursorName, &TableScan), at: At<'_>) -> SqlResult<Option<Bytes>> {

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use catalog::{
     Catalog, TriggerEvent,
     key::PRIMARY_INDEX,
-    row::{RowDecoder, writer_of},
+    row::{RowDecoder, unread, writer_of},
 };
 use plan::{Expr, Query, Relation, TableScan};
 use proto::kv::LockMode;
@@ -172,6 +172,10 @@ impl JoinedSource {
             for row in batch {
                 rows.push(self.row(pipeline, row).await?);
             }
+            if !pipeline.plan.is_merge && self.target.members.is_some() {
+                // Table by table, as a scan goes.
+                rows.sort_by_key(|row| row.holder);
+            }
             pipeline.process_all(rows).await?;
             // The next rows are locked, so none may be on its way.
             pipeline.settle().await?;
@@ -196,8 +200,15 @@ impl JoinedSource {
         let table = plan.target.bind(holder, at.catalog(), at.eval)?;
         let mut stored = StoredRow { values: plan.target.own_row(holder, values), key, writer };
         let is_partial = self.omitted.is_some() || table.width() > plan.target.named.width();
-        // The pipeline writes no row that the statement has written.
-        if is_partial && pipeline.writer_of(&stored.key).is_none() {
+        if is_partial {
+            // The pipeline checks a row that the statement has written, but does not write it again.
+            if pipeline.writer_of(&stored.key).is_some() && (version.is_none() || self.omitted.is_some()) {
+                let omitted = self.omitted.iter().flat_map(|omitted| &omitted.columns).copied();
+                let named = plan.target.own_columns(holder, &Vec::from_iter(0..plan.target.named.width()));
+                let own = (0..table.width()).filter(|at| !named.contains(at));
+                omitted.chain(own).for_each(|at| stored.values[at] = unread());
+                return Ok(Row { action, extra, ..Row::stored(holder, stored) });
+            }
             let version = version.ok_or_else(|| SqlError::internal("a locked row is gone"))?;
             match &self.omitted {
                 Some(Omitted { columns, decoder }) => {

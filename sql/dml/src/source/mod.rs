@@ -16,7 +16,7 @@ use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
 pub(crate) use self::{
-    cursor::{CursorSource, row_under},
+    cursor::{CursorSource, row_before_parts, row_under},
     joined::JoinedSource,
     scan::ScanSource,
 };

@@ -25,12 +25,12 @@ use self::{
 };
 use crate::{
     At, ChangePlan, Host, Written,
-    events::EventQueue,
     host::{Rows, all_rows},
     locking::{KeptPlans, Then, locked_rows, rows_taken_of},
     parts_of,
     pipeline::{Pipeline, Progress},
     planning::{Effects, Role, Visibility, has_subquery},
+    source::row_before_parts,
     statement::{self, Freeze, Scope},
     write_log::Recording,
 };
@@ -87,7 +87,7 @@ impl WithPlan {
             return answer;
         }
         let watch = host.change_state().log.watch(Arc::clone(&self.tables), Recording::All);
-        let mut scope = Scope { events: EventQueue::new(self.shortcuts), watch: Some(watch) };
+        let mut scope = Scope::new(self.shortcuts, Some(watch));
         let answer =
             Parts { host, at, scope: &mut scope, only_locks: self.tables.is_empty() }.run(statement, fields).await;
         scope.end(host, at, answer).await
@@ -155,7 +155,12 @@ impl Parts<'_> {
 
     async fn run_frozen(&mut self, statement: &Statement, fields: Option<&Arc<[Field]>>) -> SqlResult<Executed> {
         self.begin_all(statement).await?;
+        let cursor_row = match statement {
+            Statement::WithChanges(with) => row_before_parts(self.host, &with.main, self.at).await?,
+            _ => None,
+        };
         let (main, later) = self.run_with(statement.clone()).await?;
+        self.scope.cursor_row = cursor_row;
         let silenced = silenced(statement).map(CommandTag::none_changed);
         let answer = match &main {
             Statement::Query(query) if !query.locks.is_empty() => {

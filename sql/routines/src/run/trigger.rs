@@ -5,7 +5,7 @@ use std::sync::Arc;
 use catalog::{DdlEvent, RoutineDescriptor, TriggerDescriptor, TriggerTiming};
 use futures::future::BoxFuture;
 use sql_error::SqlResult;
-use triggers::Firing;
+use triggers::{Firing, is_untouched};
 use types::{ArrayValue, Datum, Oid, SqlType};
 
 use crate::{
@@ -28,6 +28,9 @@ pub fn run_trigger<'s>(session: &'s mut dyn Host, firing: &'s Firing<'s>) -> Box
         let answer = run.answers.rows.pop().unwrap_or(Datum::Null);
         if !counts || answer.is_null() {
             return Ok(Datum::Null);
+        }
+        if is_untouched(&firing.new, &answer) {
+            return Ok(answer);
         }
         let columns = &firing.relation.columns;
         let exit = || format!("PL/pgSQL function {} during function exit", run.program.shown);

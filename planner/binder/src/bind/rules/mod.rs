@@ -107,12 +107,16 @@ impl Binder<'_> {
             let message = format!("infinite recursion detected in rules for relation \"{}\"", ruled.name);
             return Err(SqlError::new(SqlState::InvalidObjectDefinition, message));
         }
-        if with.is_some_and(|with| with.cte_tables.iter().any(super::changes::is_change)) {
+        let changes_in_with = with.is_some_and(|with| with.cte_tables.iter().any(super::changes::is_change));
+        if changes_in_with {
             single::check_behind_with(&ruled.rules)?;
         }
-        self.rewriting.push((ruled.oid, ruled.event));
+        let outer = self.rewriting.len();
         let rewritten = self.rewritten(&ruled, change, with);
-        self.rewriting.pop();
+        self.rewriting.truncate(outer);
+        if let (Ok(Statement::Rewritten(rewritten)), true) = (&rewritten, changes_in_with) {
+            single::check_one_query(rewritten)?;
+        }
         if matches!(&rewritten, Ok(Statement::Rewritten(nothing)) if nothing.parts.is_empty()) {
             // What stands in the WITH of nothing does not run either.
             self.changes.clear();
@@ -224,6 +228,8 @@ impl Binder<'_> {
         let replaced = ruled.rules.iter().any(RuleDescriptor::replaces);
         let mut conditions = Vec::new();
         let mut parts = Vec::new();
+        // Only for the rules' own statements: a change in the WITH may be of the same relation.
+        self.rewriting.push((ruled.oid, ruled.event));
         for rule in &ruled.rules {
             let condition = rule.condition.as_deref();
             let condition = condition.map(|text| self.rule_condition(ruled, rule, text, &found.query)).transpose()?;
@@ -237,6 +243,7 @@ impl Binder<'_> {
                 parts.push((self.rule_action(ruled, rule, text, (&rows, returning.is_some()))?, rule.instead));
             }
         }
+        self.rewriting.pop();
         self.inherited = inherited;
         if !replaced {
             // The change is bound once more, and the changes in its WITH with it.

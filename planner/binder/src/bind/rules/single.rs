@@ -49,15 +49,21 @@ pub(super) fn check_behind_with(rules: &[RuleDescriptor]) -> SqlResult<()> {
     }
 }
 
+/// The same once the rules of the tables that they change have applied too.
+pub(super) fn check_one_query(rewritten: &Rewritten) -> SqlResult<()> {
+    if queries(rewritten) > 1 { Err(refused(SEVERAL_QUERIES)) } else { Ok(()) }
+}
+
+fn queries(rewritten: &Rewritten) -> usize {
+    let count = |part: &Statement| match part {
+        Statement::Rewritten(rewritten) => queries(rewritten),
+        part => usize::from(!matches!(part, Statement::Notify { .. })),
+    };
+    rewritten.parts.iter().map(count).sum()
+}
+
 /// The same for a volatile WITH. PostgreSQL refuses any other too, although each statement can compute that for itself.
 pub(super) fn check_volatile_with(rewritten: &Rewritten, with: &[Cte]) -> SqlResult<()> {
-    fn queries(rewritten: &Rewritten) -> usize {
-        let count = |part: &Statement| match part {
-            Statement::Rewritten(rewritten) => queries(rewritten),
-            part => usize::from(!matches!(part, Statement::Notify { .. })),
-        };
-        rewritten.parts.iter().map(count).sum()
-    }
     let mut is_found = false;
     for cte in with.iter().filter(|cte| cte.name != Rewritten::ROWS && queries(rewritten) > 1) {
         query_exprs_mut(&mut Query::clone(&cte.query), 0, &mut |expr, _| is_found |= is_volatile(expr));
