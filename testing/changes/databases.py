@@ -14,7 +14,7 @@ import servers
 from connection import SUCCESS, Connection, Lost, Refused
 from judge import REPLAYS_MAX, Agreement, Difference, Judge
 from model import ROLES, Case
-from orders import INDEX_IN_ORDER, LAY_OUT, random_order
+from orders import CLUSTER, INDEX_IN_ORDER, LAY_OUT, random_order
 from player import Player
 
 SHARDDB_MODES = ["plain", "sharded", "shortcuts", "thresholds"]
@@ -93,7 +93,7 @@ class Databases:
     def on_postgresql(self, server: servers.Server, name: str) -> Player:
         # The shrinker can make a trigger recurse without end.
         player = Player(new_database(server, name, "statement_timeout = '20s'"), True)
-        player.connection.must(f"{LAY_OUT}; {INDEX_IN_ORDER}")
+        player.connection.must(f"{LAY_OUT}; {INDEX_IN_ORDER}; {CLUSTER}")
         return player
 
     def settings(self, mode: str, seed: int) -> str:

@@ -24,6 +24,10 @@ REPLAYS_MAX = 64
 # An exact match is sought for this long before agreement in the common facts will do.
 REPLAYS_MIN = 16
 OBJECT_IN_USE = "55006"
+# What a statement is refused for if a table, a column or the predicate of an index no longer has the name that it uses.
+OF_RENAMED = {"42P01", "42703", "42P10"}
+# What PostgreSQL finds in a statement's text before it runs it.
+OF_TEXT = {*OF_RENAMED, "0A000", "428C9"}
 
 
 class Agreement(Enum):
@@ -94,6 +98,15 @@ def has_met(sqlstate: str, outcome: Outcome) -> bool:
     return sqlstate in (outcome.sqlstate, *caught(outcome))
 
 
+def has_two_faults(expected: Outcome, got: Outcome, is_renamed: bool) -> bool:
+    """Whether both have refused a statement, each for another fault in its text, and nothing else differs."""
+    left, right = ([*caught(outcome), outcome.sqlstate] for outcome in (expected, got))
+    if len(left) != len(right) or expected.state != got.state or expected.answers[:-1] != got.answers[:-1]:
+        return False
+    pairs = map(set, zip(left, right, strict=True))
+    return left != right and all(len(pair) == 1 or pair <= OF_TEXT or (is_renamed and SUCCESS not in pair and pair & OF_RENAMED) for pair in pairs)
+
+
 def disagreement(seen: list[Outcome], got: Outcome) -> str:
     """What is wrong with the outcome, given those of PostgreSQL. More of those can only excuse more."""
     if got.leaked - frozenset().union(*(outcome.leaked for outcome in seen)):
@@ -162,6 +175,8 @@ class Judge:
         for number in range(1, len(got)):
             if is_same(expected[number], got[number]):
                 continue
+            if has_two_faults(expected[number], got[number], any(step.kind == "RENAME" for step in self.case.steps[: number - 1])):
+                continue
             # Rows that were laid out in this transaction are its own, whose foreign keys PostgreSQL checks at any update.
             if orders and has_met(OBJECT_IN_USE, expected[number]) and not has_met(OBJECT_IN_USE, got[number]):
                 break
@@ -196,16 +211,18 @@ class Judge:
         step = steps[number - 1]
         # Insisting is harmless only if the step fires no deferred event: one of an earlier step would be lost.
         may_insist = has_past and step.is_independent and step.kind != "COMMIT"
+        is_in_transaction = any(step.kind == "BEGIN" for step in steps[:number]) or len(step.statements) > 1 or step.kind == "DO"
         for tried, order in enumerate(islice(orders_for(got[number - 1], got[number]), self.replays)):
+            order = replace(order, clusters=is_in_transaction and tried % 2 == 1)
             candidate = {place: kept for place, kept in orders.items() if place < number} | {number: order}
             if may_insist and tried % 3 == 1:
-                candidate[number] = replace(order, insists=True)
+                candidate[number] = replace(order, insists=True, clusters=False)
             elif has_past and (tried % 3 == 2 or not step.is_independent):
                 # Deferred events and cursors keep the order that the rows had in earlier steps.
                 for place in changing:
                     if place < number:
                         earlier = islice(orders_for(got[place - 1], got[number]), tried, None)
-                        candidate[place] = replace(next(earlier), seed=order.seed and order.seed + place)
+                        candidate[place] = replace(next(earlier), seed=order.seed and order.seed + place, clusters=order.clusters)
             last = number if candidate[number].insists else len(steps)
 
             def goes_on(place: int, outcome: Outcome, last: int = last) -> bool:

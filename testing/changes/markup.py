@@ -46,9 +46,9 @@ def without_parameters(text: str) -> str:
     return mark("body", [text])
 
 
-def variant(text: str, equivalent: str) -> str:
-    """Two spellings with one meaning, which PostgreSQL runs in different ways."""
-    return mark("variant", [text, equivalent])
+def variant(text: str, *equivalents: str) -> str:
+    """Spellings with one meaning, which PostgreSQL runs in different ways."""
+    return mark("variant", [text, *equivalents])
 
 
 # A place between two statements of a block at which a replay may move the rows.

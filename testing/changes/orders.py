@@ -35,8 +35,10 @@ END $$
 """
 # A row that is updated moves to the end of the heap, where a later cascade or trigger of the same statement finds it last. So each
 # table also gets an index that any condition can use and that keeps the rows in the order given by two settings. No search goes by
-# that first column, so it does no harm that its function is not really immutable. The other plain indexes would compete, and go.
+# the first two columns, so it does no harm that their function is not really immutable. The other plain indexes would compete, and go.
+# A deferrable key can have duplicates, so its index is hidden from the planner. It is still enforced.
 INDEX_IN_ORDER = """
+ALTER FUNCTION num_nulls LEAKPROOF;
 CREATE FUNCTION public.place(key text) RETURNS int LANGUAGE plpgsql IMMUTABLE AS $$
 BEGIN
     RETURN coalesce(
@@ -52,15 +54,41 @@ BEGIN
     LOOP
         EXECUTE format('DROP INDEX %I', t.relname);
     END LOOP;
+    UPDATE pg_index SET indisvalid = false FROM pg_class
+    WHERE indexrelid = oid AND relnamespace = 'app'::regnamespace AND relkind = 'i' AND indisunique AND NOT indimmediate;
     FOR t IN
         SELECT relname, string_agg(attname || '::text', ' || '','' || ' ORDER BY attname) FILTER (WHERE attname IN ('id', 'k')) AS key,
+            string_agg(format('coalesce(%I::text, '''')', attname), ' || ') AS whole,
             string_agg(attname, ', ' ORDER BY attname NOT IN ('id', 'k'), attname) AS columns,
             string_agg(format(', (%I::numeric)', attname), '') FILTER (WHERE typcategory = 'N' AND attname LIKE 'r_') AS casts
-        FROM pg_class c JOIN pg_attribute ON attrelid = c.oid AND attname ~ '^(id|k|u|v|w|r.)$' JOIN pg_type y ON y.oid = atttypid
+        FROM pg_class c JOIN pg_attribute ON attrelid = c.oid AND attname ~ '^(id|k|n|s|u|v|w|r.)$' JOIN pg_type y ON y.oid = atttypid
         WHERE relnamespace = 'app'::regnamespace AND relkind = 'r' GROUP BY relname HAVING bool_or(attname = 'id')
     LOOP
-        EXECUTE format('CREATE INDEX ON %I (place(%L || %s || '',''), %s%s)', t.relname, t.relname || '(', t.key, t.columns, t.casts);
+        EXECUTE format(
+            'CREATE INDEX %I ON %I (place(%L || %s || '',''), place(''ties'' || %s), num_nulls(id), %s%s)',
+            t.relname || '_in_order', t.relname, t.relname || '(', t.key, t.whole, t.columns, t.casts);
     END LOOP;
+END $$
+"""
+# True of any row, and a condition for that index alone.
+IN_ORDER = "num_nulls(t.id) >= 0"
+# Sorts each heap by that index. Unlike `lay_out` it does not make the rows the transaction's own, whose foreign keys PostgreSQL checks at
+# any update.
+CLUSTER = """
+CREATE FUNCTION public.cluster_in_order() RETURNS text LANGUAGE plpgsql SECURITY DEFINER AS $$
+DECLARE
+    t record;
+BEGIN
+    FOR t IN
+        SELECT indexrelid::regclass AS index, indrelid::regclass AS heap FROM pg_index JOIN pg_class ON oid = indexrelid
+        WHERE relnamespace = 'app'::regnamespace AND relname LIKE '%in_order'
+    LOOP
+        BEGIN
+            EXECUTE format('REINDEX INDEX %s; CLUSTER %s USING %1$s', t.index, t.heap);
+        EXCEPTION WHEN object_in_use THEN
+        END;
+    END LOOP;
+    RETURN 'laid out';
 END $$
 """
 LAID_OUT = (("laid out",),)
@@ -80,10 +108,13 @@ class Order:
     # Chooses the random order, that of VALUES lists in joins, and the spelling of variants. 0 leaves the text as it is.
     seed: int = 0
     insists: bool = False
+    clusters: bool = False
     # A custom plan casts its parameters while it is made, so a cascade fails on a key that does not fit even if no row has it.
     has_generic_plans: bool = False
 
     def call(self) -> str:
+        if self.clusters:
+            return "cluster_in_order()"
         guide = ", ".join("'" + row.replace("'", "''") + "'" for row in self.guide)
         return f"lay_out(ARRAY[{guide}]::text[], '{self.rest}', {self.insists})"
 

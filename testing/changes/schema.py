@@ -194,6 +194,8 @@ class Schema:
         self.define(f"CREATE RULE {name} AS ON {event} TO {table.name}{action}")
         table.event_features[event].add(F.RULE)
         table.column("v").is_tested |= row == "NEW" and condition in action
+        for column in ("v", "w") if event == "INSERT" and "UPDATE" in action else ():
+            table.column(column).is_tested = True
         table.spares_by_old_row |= event == "UPDATE" and row == "OLD" and f"{condition} DO INSTEAD" in action
         table.rewritten |= {f"{event} RETURNING"} if "INSTEAD" in action else set()
         table.rewritten |= set() if action.endswith("NOTHING") else {event}

@@ -4,12 +4,14 @@ What PostgreSQL leaves to the plan is kept out: a WHERE clause has no side effec
 an INSERT is sorted, and a WITH query is read through a sort, which runs it to its end.
 """
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from random import Random
 
 from features import F
 from markup import listed, literal, optional, parameter, variant
 from model import Write
+from orders import IN_ORDER
 from schema import Relation, Schema
 from tables import Column, Table
 
@@ -257,14 +259,22 @@ class Statements:
             query = f"SELECT t.{column.name}, min(t.v) FROM {self.name(relation)} t{joined}{where} GROUP BY 1"
         else:
             query = f"SELECT t.{column.name}, t.v FROM {self.name(relation)} t{joined}{where}"
-        return Source(f"({query}) src (a, b)", column.family, is_join=bool(joined))
+        return Source(f"({query}{variant('', ' ORDER BY random()')}) src (a, b)", column.family, is_join=bool(joined))
 
-    def match(self, table: Table, source: Source) -> str:
+    def match(self, name: str, table: Table, source: Source, more: Callable[[], str] = str) -> str:
+        """The condition of a join. Its variants give PostgreSQL other estimates, and so each order of the two sides."""
         self.features.add(F.JOIN)
         alike = [column.name for column in table.columns if column.family == source.family and column.name != "s"]
-        if not alike:
-            return f"t.v = src.b{source.eagerly('AND')}"
-        return f"t.{alike[0] if self.chance(0.7) else self.random.choice(alike)} = src.a{source.eagerly('AND')}"
+        column, other = ("v", "src.b") if not alike else (alike[0] if self.chance(0.7) else self.random.choice(alike), "src.a")
+        condition = (condition := more()) and optional(f" AND {condition}", label=f"{len(self.writes)} condition")
+        few_sources = variant("", " AND coalesce(src.b, 0) * 0 = 0")
+        # A WITH query need not run if the other side of the join is empty.
+        lazily = variant("", f" AND EXISTS (SELECT FROM {name} t WHERE t.{column} IS NOT NULL{condition})") if source.with_query else ""
+        # Only the first part can be hashed, so each salt gives the hash table another order.
+        key = "{}::numeric + {}" if table.column(column).family == "number" else "lower({}::text) || '{}'"
+        equal = f"t.{column} = {other}"
+        salted = [f"{key.format(f't.{column}', salt)} = {key.format(other, salt)} AND coalesce({equal}, false)" for salt in range(1, 7)]
+        return f"{variant(equal, variant(*salted))}{few_sources}{lazily}{source.eagerly('AND')}{condition}"
 
     def inserted(self, table: Table) -> list[Column]:
         return [column for column in table.columns if column.is_required or column.name == "v" or self.chance(0.55)]
@@ -329,15 +339,24 @@ class Statements:
             # Which of several rows of the source is taken would be up to the plan.
             source = source and Source(f"(SELECT min(b) FROM {source.sql}) src (b){source.eagerly('JOIN (SELECT) one ON')}", "")
         elif source:
-            where = f" WHERE {self.match(table, source)}{optional(f' AND {self.condition(relation)}') if self.chance(0.25) else ''}"
+            where = f" WHERE {self.match(relation.name, table, source, lambda: self.condition(relation) if self.chance(0.25) else '')}"
         elif is_one_row:
             where = optional(f" WHERE {self.by_key(table)}{optional(f' AND {self.condition(relation)}') if self.chance(0.15) else ''}")
         else:
-            where = optional(f" WHERE {self.condition(relation)}") if self.chance(0.8) else ""
+            condition = self.condition(relation) if self.chance(0.8) else ""
+            in_order = f"coalesce({condition}, false) AND {IN_ORDER}"
+            where = optional(f" WHERE {variant(condition, in_order)}") if condition else self.everywhere(relation)
         if verb is F.DELETE:
             return f"DELETE FROM {self.name(relation)} t{f' USING {source.sql}' if source else ''}{where}"
         assignments = self.assignments(table, ["src.b"] if source else [], is_one_row)
         return f"UPDATE {self.name(relation)} t SET {assignments}{f' FROM {source.sql}' if source else ''}{where}"
+
+    def everywhere(self, relation: Relation) -> str:
+        """PostgreSQL scans an index only for a condition. Policies for SELECT and some rules would tell that there is one."""
+        table = relation.table
+        if (self.role and table.policy_features) or any(F.RULE in features for features in table.event_features.values()):
+            return ""
+        return variant("", f" WHERE {IN_ORDER}")
 
     def merge(self, relation: Relation, source: Source | None, events: list[str]) -> str:
         random, table = self.random, relation.table
@@ -361,7 +380,8 @@ class Statements:
             events.append("INSERT")
         # One row that is taken for a million, so that PostgreSQL hashes the target and keeps the order of the source.
         large = variant("", "".join(f" CROSS JOIN regexp_split_to_table('a', 'b') many{number}" for number in range(2)))
-        return f"MERGE INTO {self.name(relation)} t USING {source.sql}{large} ON {self.match(table, source)} {listed(clauses, 'clauses')}"
+        on = self.match(relation.name, table, source)
+        return f"MERGE INTO {self.name(relation)} t USING {source.sql}{large} ON {on} {listed(clauses, 'clauses')}"
 
     def returning(self, verb: F, relation: Relation) -> str:
         self.features.add(F.RETURNING)

@@ -43,7 +43,7 @@ class Column:
     is_required: bool = False
     is_unique: bool = False
     is_reference: bool = False
-    # Whether a rule's condition reads its new value, which puts the assigned expression into a WHERE clause.
+    # Whether a rule puts the assigned expression into a WHERE clause or a join, where the plan decides how often it is computed.
     is_tested: bool = False
 
     @property
