@@ -139,6 +139,8 @@ pub struct Sequences {
     blocks: Mutex<HashMap<Oid, Arc<tokio::sync::Mutex<Block>>>>,
     /// What open transactions have taken back, for the case that they roll back.
     taken_back: Mutex<HashMap<Oid, Block>>,
+    /// The sequences that were dropped last, whose blocks stay for the same case.
+    dropped: Mutex<std::collections::VecDeque<Oid>>,
 }
 
 impl Sequences {
@@ -245,6 +247,17 @@ impl Sequences {
     /// Forgets cached values, since the sequence was changed.
     pub fn forget(&self, sequence: Oid) {
         self.blocks.lock().remove(&sequence);
+    }
+
+    /// The same for one that is being dropped, but only once so many others have been: a rollback then leaves no gap.
+    pub fn forget_later(&self, sequence: Oid) {
+        const DROPPED_MAX: usize = 256;
+        let mut dropped = self.dropped.lock();
+        dropped.retain(|known| *known != sequence);
+        dropped.push_back(sequence);
+        if dropped.len() > DROPPED_MAX {
+            dropped.pop_front().into_iter().for_each(|oldest| self.forget(oldest));
+        }
     }
 
     fn block(&self, sequence: Oid) -> Arc<tokio::sync::Mutex<Block>> {

@@ -93,7 +93,7 @@ impl Changes<'_> {
         if !self.privacy.has(oid, &self.draft.catalog) || !self.txn.private.has_id(oid.0) {
             self.txn.kv.delete_guarded(catalog_store::sequence_key(oid));
         }
-        self.store.sequences().forget(oid);
+        self.store.sequences().forget_later(oid);
         self.remove(oid);
     }
 

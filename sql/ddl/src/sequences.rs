@@ -151,6 +151,8 @@ impl Changes<'_> {
     /// Stores a new sequence and its position.
     pub(crate) fn store_new_sequence(&mut self, sequence: SequenceDescriptor) -> SqlResult<()> {
         let position = Position { value: sequence.start, called: false };
+        // A temporary one may get the number of one that was dropped.
+        self.store.sequences().forget(sequence.oid);
         self.txn.kv.put(catalog_store::sequence_key(sequence.oid), position.encode());
         if let Some(host) = &self.own_sequences {
             host.own.lock().insert(sequence.oid, OwnSequence::new(position));
