@@ -24,11 +24,13 @@ impl Changes<'_> {
                     .with_hint("Do not specify the ONLY keyword, or use TRUNCATE ONLY on the partitions directly."));
             }
         }
-        let tables = self.with_referencing(&with_descendants(tables, &self.draft.catalog), cascade)?;
+        let named = with_descendants(tables, &self.draft.catalog);
+        named.iter().try_for_each(|table| self.check_not_waiting(table, "TRUNCATE"))?;
+        let tables = self.with_referencing(&named, cascade)?;
         if self.privacy.scope != crate::privacy::Scope::Private {
             self.lost = LostShards::for_truncate(self.store.client()).await?;
         }
-        for oid in &tables {
+        for oid in &tables[named.len()..] {
             self.check_not_waiting(&*self.draft.table(*oid)?, "TRUNCATE")?;
         }
         for oid in &tables {

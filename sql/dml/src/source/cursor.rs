@@ -32,9 +32,6 @@ impl CursorSource {
         let (plan, at) = (pipeline.plan, pipeline.at);
         let earlier = pipeline.scope.cursor_row.take();
         let key = key_under(pipeline.host, (&self.name, &self.scan), at)?;
-        if key.is_none() && earlier.is_none() {
-            return Ok(());
-        }
         let joined = match &self.from {
             Some(from) => all_rows(pipeline.host, &from.query, at.params).await?,
             None => vec![Vec::new()],
