@@ -14,7 +14,9 @@ from enum import Enum
 from itertools import count, islice, permutations, zip_longest
 from random import Random
 
+import psycopg
 from connection import SUCCESS
+from markup import render
 from model import CAUGHT, Case
 from orders import JOINS, SCANS, Order, random_order
 from player import Outcome, Player
@@ -228,4 +230,9 @@ class Judge:
             def goes_on(place: int, outcome: Outcome, last: int = last) -> bool:
                 return place > number or (place < last and leads_to_same_state(outcome, got[place]))
 
-            yield candidate, self.postgresql.play(self.case, orders=candidate, goes_on=goes_on)
+            try:
+                yield candidate, self.postgresql.play(self.case, orders=candidate, goes_on=goes_on)
+            except psycopg.OperationalError:
+                # A replay can only excuse a difference, so one less hides none.
+                print(f"-- PostgreSQL has crashed in a replay of: {render(' '.join(steps[self.postgresql.reached - 1].statements))}")
+                self.postgresql.await_recovery()

@@ -67,6 +67,10 @@ BEGIN
         EXECUTE format(
             'CREATE INDEX %I ON %I (place(%L || %s || '',''), place(''ties'' || %s), num_nulls(id), %s%s)',
             t.relname || '_in_order', t.relname, t.relname || '(', t.key, t.whole, t.columns, t.casts);
+        -- For a search by the first column of a composite key, which would otherwise go by that key.
+        IF t.columns LIKE 'id, k,%' THEN
+            EXECUTE format('CREATE INDEX ON %I (id, place(%L || %s || '',''))', t.relname, t.relname || '(', t.key);
+        END IF;
     END LOOP;
 END $$
 """

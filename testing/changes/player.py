@@ -23,6 +23,8 @@ from model import (
     family,
 )
 from orders import LAID_OUT, Order
+from psycopg import pq
+from servers import eventually
 
 RELATIONS = "SELECT relname, relkind FROM pg_class WHERE relnamespace = 'app'::regnamespace AND relkind IN ('r', 'S') ORDER BY 1"
 # The state is not read after these, so that a statement can also be the first of its transaction or savepoint.
@@ -94,6 +96,10 @@ class Player:
     def reconnect(self) -> None:
         self.connection.pq.finish()
         self.connection, self.built = Connection(self.url), None
+
+    def await_recovery(self) -> None:
+        eventually("the recovery of a server", lambda: pq.PGconn.ping(self.url.encode()) == pq.Ping.OK)
+        self.reconnect()
 
     def build(self, definitions: tuple[Definition, ...]) -> dict[Definition, Refused]:
         if self.built == definitions:

@@ -109,6 +109,9 @@ class Schema:
         kind = random.choice(
             [*[F.BEFORE_ROW_TRIGGER, F.AFTER_ROW_TRIGGER] * 2, F.STATEMENT_TRIGGER, F.CONSTRAINT_TRIGGER, F.TRANSITION_TABLE]
         )
+        # PostgreSQL leaves the generated columns of such a partition NULL in a transition table.
+        if kind is F.TRANSITION_TABLE and table.has_reordered_partition and F.GENERATED in table.features:
+            kind = F.STATEMENT_TRIGGER
         # The triggers of foreign keys are named RI_ConstraintTrigger_…, which sorts between these.
         name = f"{random.choice('AAaz')}{len(table.triggers)}_{table.name}"
         table.triggers.append(name)

@@ -261,15 +261,18 @@ class Statements:
             query = f"SELECT t.{column.name}, t.v FROM {self.name(relation)} t{joined}{where}"
         return Source(f"({query}{variant('', ' ORDER BY random()')}) src (a, b)", column.family, is_join=bool(joined))
 
-    def match(self, name: str, table: Table, source: Source, more: Callable[[], str] = str) -> str:
-        """The condition of a join. Its variants give PostgreSQL other estimates, and so each order of the two sides."""
+    def match(self, name: str, table: Table, source: Source, more: Callable[[], str] = str, needed: str = "") -> str:
+        """The condition of a join. Its variants give PostgreSQL other estimates, and so each order of the two sides.
+
+        `needed` is true of all rows of the target that the statement does anything with.
+        """
         self.features.add(F.JOIN)
         alike = [column.name for column in table.columns if column.family == source.family and column.name != "s"]
         column, other = ("v", "src.b") if not alike else (alike[0] if self.chance(0.7) else self.random.choice(alike), "src.a")
         condition = (condition := more()) and optional(f" AND {condition}", label=f"{len(self.writes)} condition")
         few_sources = variant("", " AND coalesce(src.b, 0) * 0 = 0")
         # A WITH query need not run if the other side of the join is empty.
-        lazily = variant("", f" AND EXISTS (SELECT FROM {name} t WHERE t.{column} IS NOT NULL{condition})") if source.with_query else ""
+        lazily = variant("", f" AND EXISTS (SELECT FROM {name} t WHERE t.{column} IS NOT NULL{condition}{needed})") if source.with_query else ""
         # Only the first part can be hashed, so each salt gives the hash table another order.
         key = "{}::numeric + {}" if table.column(column).family == "number" else "lower({}::text) || '{}'"
         equal = f"t.{column} = {other}"
@@ -361,14 +364,17 @@ class Statements:
     def merge(self, relation: Relation, source: Source | None, events: list[str]) -> str:
         random, table = self.random, relation.table
         source = source or self.source(table, may_repeat=True)
-        clauses = []
+        clauses, guards = [], []
         for when, rows, chance in (("MATCHED", ["src.b"], 0.85), ("NOT MATCHED BY SOURCE", [], 0.2)):
             count = random.choice([1, 1, 2]) if self.chance(chance) else 0
             for number in range(count):
                 guard = f" AND {random.choice(['t.v', 't.w', *rows])} {random.choice(['> 2', '< 3', '<> 1'])}"
                 event = random.choice(["UPDATE", "UPDATE", "UPDATE", "DELETE", "DELETE", "DO NOTHING"])
                 action = f"UPDATE SET {self.assignments(table, rows, False)}" if event == "UPDATE" else event
-                clauses.append(f"WHEN {when}{guard if number + 1 < count or self.chance(0.2) else ''} THEN {action}")
+                guard = guard if number + 1 < count or self.chance(0.2) else ""
+                clauses.append(f"WHEN {when}{guard} THEN {action}")
+                is_of_target = when == "MATCHED" and guard.startswith(" AND t.")
+                guards += [guard.removeprefix(" AND ") if is_of_target else "true"] * (when != "MATCHED" or event != "DO NOTHING")
                 events.append(event)
         if not clauses or self.chance(0.6):
             columns = self.inserted(table)
@@ -380,7 +386,8 @@ class Statements:
             events.append("INSERT")
         # One row that is taken for a million, so that PostgreSQL hashes the target and keeps the order of the source.
         large = variant("", "".join(f" CROSS JOIN regexp_split_to_table('a', 'b') many{number}" for number in range(2)))
-        on = self.match(relation.name, table, source)
+        needed = f" AND ({' OR '.join(guards)})" if guards and "INSERT" not in events else ""
+        on = self.match(relation.name, table, source, needed=needed)
         return f"MERGE INTO {self.name(relation)} t USING {source.sql}{large} ON {on} {listed(clauses, 'clauses')}"
 
     def returning(self, verb: F, relation: Relation) -> str:

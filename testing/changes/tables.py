@@ -79,6 +79,7 @@ class Table:
     rewritten: set[str] = field(default_factory=set)
     # Whether it has a DO INSTEAD rule for UPDATE whose condition reads OLD.
     spares_by_old_row: bool = False
+    has_reordered_partition: bool = False
     triggers: list[str] = field(default_factory=list)
     has_secrets: bool = False
 
@@ -240,6 +241,7 @@ class Tables:
             name = f"{table.name}_p{number}"
             table.children.append(name)
             if F.IDENTITY not in table.features and self.chance(0.25):
+                table.has_reordered_partition = True
                 moved = [f"{columns[0]} NOT NULL", *(f"{text} NOT NULL" if text.startswith("k ") else text for text in columns[1:])]
                 self.define(f"CREATE TABLE {name} ({listed(reversed(moved))})")
                 self.define(f"ALTER TABLE {table.name} ATTACH PARTITION {name} {bound}")
