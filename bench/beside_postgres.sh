@@ -1,7 +1,18 @@
 # Starts PostgreSQL and one node of ShardDB side by side on the same disk, with every commit synced. To be sourced.
 # Sets, beside what common.sh does: pg_port, sd_port, server (ShardDB's process id).
 #
-# POSTGRESQL_BIN names the folder of another PostgreSQL than the installed one.
+# POSTGRESQL_BIN names the folder of another PostgreSQL than the installed one. BASELINE_BINARY names another build of ShardDB, which then
+# takes PostgreSQL's place and port.
+
+if [ -n "${BASELINE_BINARY:-}" ]; then
+    . bench/common.sh
+    echo "the figures for PostgreSQL are those of $("$BASELINE_BINARY" --version)"
+    sharddb=$BASELINE_BINARY start_node baseline
+    pg_port=$sql_port
+    start_node sharddb
+    sd_port=$sql_port
+    return
+fi
 
 postgres=${POSTGRESQL_BIN:-$(ls -d /usr/lib/postgresql/*/bin 2>/dev/null | tail -1)}
 [ -n "$postgres" ] || { echo "PostgreSQL's server is not installed (Debian: apt-get install postgresql)" >&2; exit 1; }
