@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use plan::{
-    Cte, Delete, Expr, Field, Insert, InsertSource, JoinKind, Query, Relation, Statement, TableScan, Update,
+    Cte, Delete, Expr, Field, Insert, InsertSource, JoinKind, Query, Relation, Rewritten, Statement, TableScan, Update,
     visit::columns_of,
 };
 use sql_error::{SqlError, SqlResult};
@@ -47,7 +47,7 @@ pub(crate) fn update_query(update: &Update) -> Query {
     let values = update.assignments.iter().map(|(at, value)| with_default(value, *at, &update.defaults));
     let read = update.assignments.iter().map(|(_, value)| value).chain(&update.condition);
     let read = read.chain(update.returning.iter().flat_map(|returning| &returning.exprs));
-    let from = update.from.as_ref().map(|from| only_read(from, update.target.fields.len(), read));
+    let from = update.from.as_ref().map(|from| only_read((from, &update.ctes), update.target.fields.len(), read));
     let (rows, fields) = joined((&update.target, update.view.as_deref()), from, update.condition.as_ref());
     projected(&update.ctes, rows, fields, values)
 }
@@ -55,7 +55,7 @@ pub(crate) fn update_query(update: &Update) -> Query {
 /// The rows of a DELETE: the target's columns and those of USING.
 pub(crate) fn delete_query(delete: &Delete) -> Query {
     let read = delete.returning.iter().flat_map(|returning| &returning.exprs).chain(&delete.condition);
-    let using = delete.using.as_ref().map(|using| only_read(using, delete.target.fields.len(), read));
+    let using = delete.using.as_ref().map(|using| only_read((using, &delete.ctes), delete.target.fields.len(), read));
     let (rows, fields) = joined((&delete.target, delete.view.as_deref()), using, delete.condition.as_ref());
     projected(&delete.ctes, rows, fields, [])
 }
@@ -80,7 +80,7 @@ pub(crate) fn all_of(ctes: &[Cte], rows: &Relation) -> Query {
 }
 
 /// FROM, whose columns begin at `first`, with NULL in those of its subqueries that no expression reads: computing them might fail.
-fn only_read<'e>(from: &Relation, first: usize, exprs: impl Iterator<Item = &'e Expr>) -> Relation {
+fn only_read<'e>((from, ctes): (&Relation, &[Cte]), first: usize, exprs: impl Iterator<Item = &'e Expr>) -> Relation {
     fn narrow(rows: &mut Relation, first: usize, read: &BTreeSet<usize>) {
         match rows {
             Relation::Join { left, right, on: None, .. }
@@ -104,8 +104,18 @@ fn only_read<'e>(from: &Relation, first: usize, exprs: impl Iterator<Item = &'e 
         }
     }
     let mut from = from.clone();
-    narrow(&mut from, first, &exprs.flat_map(columns_of).collect());
+    if !ctes.first().is_some_and(|rows| rows.name == Rewritten::ROWS && is_list_of_rows(&rows.query.body)) {
+        narrow(&mut from, first, &exprs.flat_map(columns_of).collect());
+    }
     from
+}
+
+/// Whether the rows of a rule are several of VALUES, which are computed whole.
+fn is_list_of_rows(rows: &Relation) -> bool {
+    match rows {
+        Relation::Project { input, .. } | Relation::Filter { input, .. } => is_list_of_rows(input),
+        rows => matches!(rows, Relation::Values { rows, .. } if rows.len() > 1),
+    }
 }
 
 /// One that reads nothing to its left.
