@@ -200,7 +200,10 @@ class Statements:
             if column.clauses and self.chance(0.15):
                 items[column.name] = "DEFAULT"
             elif column.name in ("v", "w"):
-                items[column.name] = self.integer(["t.v", "t.w", *rows, *rows], column.is_tested)
+                value = self.integer(["t.v", "t.w", *rows, *rows], column.is_tested)
+                # If a rule's condition does not depend on the row, PostgreSQL decides it before it looks at the cursor.
+                is_gate = column.is_tested and F.CURSOR in self.context
+                items[column.name] = variant(value, f"({value}) + coalesce(t.v, 0) * 0") if is_gate else value
             elif column.name in ("s", "k"):
                 items[column.name] = parameter(self.value(column, is_new=True))
             elif rows and self.chance(0.3):
