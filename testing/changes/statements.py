@@ -132,6 +132,9 @@ class Statements:
         if F.INSTEAD_OF_TRIGGER in features and verb in (F.MERGE, F.COPY):
             # The trigger's own statement is the one that meets these.
             features -= {F.RULE, F.POLICY, F.POLICY_SUBQUERY, F.POLICY_FUNCTION}
+        if verb is F.MERGE and F.RULE in features:
+            # It is refused. If its table changes all the same, another statement of the step has done that.
+            features = set()
         self.writes.append(Write(table.name, frozenset(features)))
         self.features = set()
 
