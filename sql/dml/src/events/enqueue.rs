@@ -60,7 +60,8 @@ impl Enqueuer<'_> {
         if self.plan.traits.writes_first && self.plan.source.reads_tables() {
             self.host.txn().snapshot().await?;
         }
-        for (event, assigned) in self.plan.events() {
+        let assigned = table.with_outdated(&self.plan.updated);
+        for event in self.plan.events() {
             let changes = self.queue.changes_of(table.descriptor().oid, event);
             if std::mem::replace(&mut self.queue.changes[changes].has_begun, true) {
                 continue;
@@ -80,7 +81,8 @@ impl Enqueuer<'_> {
     #[boxed::future]
     pub(crate) async fn after_statement(&mut self) -> SqlResult<()> {
         let (table, absent) = (&self.plan.target.named, RowVersion::absent());
-        for (event, assigned) in self.plan.events().rev() {
+        let assigned = table.with_outdated(&self.plan.updated);
+        for event in self.plan.events().rev() {
             let changes = self.queue.changes_of(table.descriptor().oid, event);
             self.queue.changes[changes].last_end += 1;
             for (number, trigger) in table.triggers.matching(TriggerTiming::After, false, event) {

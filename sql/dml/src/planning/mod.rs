@@ -140,14 +140,10 @@ impl ChangePlan {
         Some(host.change_state().log.watch(Arc::clone(&self.target.oids), recording))
     }
 
-    /// The events of its actions, each once and with all assigned columns, in the order of the triggers before the statement.
-    pub(crate) fn events(&self) -> impl DoubleEndedIterator<Item = (TriggerEvent, Vec<usize>)> {
-        [TriggerEvent::Insert, TriggerEvent::Update, TriggerEvent::Delete].into_iter().filter_map(|event| {
-            let mut actions = self.actions.iter().filter(|action| action.event == event).peekable();
-            actions.peek()?;
-            let assigned: Vec<usize> = actions.flat_map(|action| &action.assigned).copied().collect();
-            Some((event, self.target.named.with_outdated(&assigned)))
-        })
+    /// The events of its actions, each once, in the order of the triggers before the statement.
+    pub(crate) fn events(&self) -> impl DoubleEndedIterator<Item = TriggerEvent> {
+        let is_used = |event: &TriggerEvent| self.actions.iter().any(|action| action.event == *event);
+        [TriggerEvent::Insert, TriggerEvent::Update, TriggerEvent::Delete].into_iter().filter(is_used)
     }
 
     /// Positions of the columns of a table that an action reads of a row. Values of other columns that are stored out of line are
