@@ -172,10 +172,11 @@ impl Pipeline<'_> {
         let (table, mut whole) = (self.plan.target.table(row.holder), row.new.row.clone());
         if whole.iter().any(is_unread) {
             let key = if is_written { row.new_key(table)? } else { row.key.clone() };
-            // The statement may have deleted it, and checks it all the same.
             let stored = match read_expanded(self.host.txn(), &key, table.decoder.columns()).await? {
                 Some(stored) => table.decoder.decode(&stored)?,
-                None => vec![Datum::Null; whole.len()],
+                // The statement has deleted it or given it another key, and checks it all the same.
+                None if self.writer_of(&key).is_some() => vec![Datum::Null; whole.len()],
+                None => return Err(SqlError::internal("a locked row has gone")),
             };
             whole
                 .iter_mut()
