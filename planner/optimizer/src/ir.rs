@@ -257,6 +257,13 @@ impl Rel {
         Self::new(Node::Filter { input: Box::new(self), conditions }, columns)
     }
 
+    /// The same rows under `LIMIT ALL`, through which no condition or expression is moved.
+    #[must_use]
+    pub(crate) fn limit_all(self) -> Self {
+        let columns = self.columns.clone();
+        Self::new(Node::Limit { input: Box::new(self), limit: None, offset: None, ties: None }, columns)
+    }
+
     /// The input of a relation that is nothing but a [fence](crate::expr::is_fence).
     pub fn fenced(&self) -> Option<&Self> {
         match &self.node {

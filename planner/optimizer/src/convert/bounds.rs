@@ -84,10 +84,7 @@ fn merged(input: &mut Rel, exprs: &[Expr]) -> Vec<usize> {
     if !exprs.iter().zip(&merged).any(grows) {
         return merged;
     }
-    // Nothing is moved through a LIMIT, also one that takes all rows.
-    let rows = std::mem::replace(input, Rel::unit());
-    let columns = rows.columns.clone();
-    *input = Rel::new(Node::Limit { input: Box::new(rows), limit: None, offset: None, ties: None }, columns);
+    *input = std::mem::replace(input, Rel::unit()).limit_all();
     sizes(&[])
 }
 

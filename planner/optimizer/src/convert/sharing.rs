@@ -72,9 +72,8 @@ fn simplify_in_place(rel: &mut Rel) {
             && !has_volatile(&mut definition);
         if (once || asked) && !is_correlated(&mut definition) {
             if has_volatile(&mut definition) {
-                // It is computed for all of its rows, whatever its reader wants: no condition is moved through a LIMIT.
-                let (columns, input) = (definition.columns.clone(), Box::new(definition));
-                definition = Rel::new(Node::Limit { input, limit: None, offset: None, ties: None }, columns);
+                // It is computed for all of its rows, whatever its reader wants.
+                definition = definition.limit_all();
             }
             inline(body, id, &definition);
             kept.iter_mut().for_each(|(_, later)| inline(later, id, &definition));
