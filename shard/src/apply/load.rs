@@ -14,7 +14,10 @@ use proto::{
 use raft::Fatal;
 use storage::{Batch, Cf, PreparedLoad, Source, Span};
 
-use super::machine::{Effect, Run, Shared, done, fatal};
+use super::{
+    machine::{Effect, Run, Shared, done, fatal},
+    observers::Change,
+};
 use crate::{
     histogram::BUCKET_BYTES,
     latches::Latch,
@@ -56,16 +59,17 @@ impl Shared {
         self.prepared_loads.0.lock().iter().find(|(known, _)| *known == latch)?.1.upgrade()?.lock().take()
     }
 
-    fn write_loaded(&self, latch @ (_, ts): Latch, entries: &[u8]) -> storage::Result<()> {
+    fn write_loaded(&self, latch @ (_, ts): Latch, entries: &[u8]) -> Result<(), Fatal> {
         let (span, tallies) = tally(entries, ts);
         let was_empty = !self.engine.cursor(Cf::Data, &span)?.first()?;
-        self.write_within(&span, || match self.take_prepared(latch) {
+        let load = || match self.take_prepared(latch) {
             Some(prepared) => self.engine.load_prepared(prepared),
             None if self.is_scattered(&span, entries) => {
                 self.engine.write(&Batch::of_source(Cf::Data, &mut Versions::new(entries, ts))?)
             }
             None => self.engine.load(Cf::Data, &mut Versions::new(entries, ts)),
-        })?;
+        };
+        self.change(Change::Within(&span), || load().map_err(fatal))?;
         pause::thread("load: after the engine");
         if was_empty {
             // Spares the scans that would count the versions, choose split keys among them and look for garbage.
@@ -139,10 +143,10 @@ impl Run<'_> {
         let newer = self.shared.engine.cursor(Cf::Data, &Span::new(&since_begun[0][..], &since_begun[1][..]));
         let is_first_copy = !newer.and_then(|mut newer| newer.first()).map_err(fatal)?;
         if is_first_copy {
-            self.shared.write_loaded((txn, ts), &command.entries).map_err(fatal)?;
+            self.shared.write_loaded((txn, ts), &command.entries)?;
         } else {
             // Its table may have survived a crash without the deletion of the columnar segments that it outdates.
-            self.shared.write_within::<Fatal>(&tally(&command.entries, ts).0, || Ok(()))?;
+            self.shared.change(Change::Within(&tally(&command.entries, ts).0), || Ok(()))?;
         }
         // The latch of a load is that of its first key.
         self.after(Effect::Prepared((txn, ts), vec![kv::Write { key, ..kv::Write::default() }]));

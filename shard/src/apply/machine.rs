@@ -21,6 +21,7 @@ use storage::{Batch, Cf, Engine, Operation, Span};
 use tokio::sync::Notify;
 
 use super::{
+    observers::Change,
     range, snapshot,
     write_set::{Difference, WriteSet},
 };
@@ -59,15 +60,13 @@ pub(crate) struct Shared {
     pub(crate) locks: Arc<LockTable>,
     /// Keys with intents in the range.
     pub(crate) intents: IntentKeys,
-    /// Spans in which every key is deleted. Whatever adds versions to the range goes through it.
+    /// Spans in which every key is deleted. One of the [observers](super::observers), like the next three and the histogram.
     pub(crate) empty_spans: Arc<EmptySpans>,
-    /// Likewise.
     pub(crate) columnar: Arc<ColumnarCache>,
-    /// Likewise.
     pub(crate) range_cache: RangeCache,
     pub(crate) code_cache: CodeCache,
     pub(super) prepared_loads: super::load::PreparedLoads,
-    /// The distribution of its versions. Whatever adds some to the range tells it.
+    /// The distribution of its versions.
     pub(crate) histogram: Histogram,
     /// Locks that outlive their leader.
     pub(crate) kept: Kept,
@@ -204,22 +203,14 @@ impl Shared {
         self.changes.load(Ordering::SeqCst)
     }
 
-    /// Runs something other than a batch that changes versions within a span.
-    pub(super) fn write_within<E: From<storage::Error>>(
-        &self,
-        span: &Span,
-        write: impl FnOnce() -> Result<(), E>,
-    ) -> Result<(), E> {
-        let write = || self.code_cache.write_anything(|| self.empty_spans.write_within(span, write));
-        self.range_cache.write_anything(|| self.columnar.write_within(self.engine.as_ref(), span, write))
-    }
-
     /// Takes over another range.
-    pub(super) fn set_range(&self, range: kv::Range) {
-        self.columnar.set_range(span_of(&range));
-        self.empty_spans.set_range(span_of(&range));
-        self.range_cache.write_anything(|| self.code_cache.write_anything(|| *self.range.write() = range));
+    pub(super) fn set_range(&self, range: kv::Range) -> Result<(), Fatal> {
+        self.change(Change::Range(&span_of(&range)), || {
+            *self.range.write() = range;
+            Ok(())
+        })?;
         self.ranges_version.fetch_add(1, Ordering::SeqCst);
+        Ok(())
     }
 
     pub(crate) fn span(&self) -> Span {
@@ -264,13 +255,11 @@ impl<'a> Run<'a> {
             let timer = telemetry::metrics::STORAGE_WRITES.time();
             let store = || {
                 pause::thread("apply: before the engine");
-                let stored = self.shared.empty_spans.write(&batch);
+                let stored = self.shared.engine.write(&batch).map_err(fatal);
                 pause::thread("apply: after the engine");
                 stored
             };
-            let write = || self.shared.columnar.write(self.shared.engine.as_ref(), &batch, store);
-            let write = || self.shared.code_cache.write(&batch, write);
-            self.shared.histogram.write(&batch, || self.shared.range_cache.write(&batch, write)).map_err(fatal)?;
+            self.shared.change(Change::Batch(&batch), store)?;
             drop(timer);
         }
         if adds_intents {
@@ -476,7 +465,7 @@ impl StateMachine for Machine {
         }
         self.shared.restores.fetch_add(1, Ordering::SeqCst);
         let restore = || snapshot::restore(&self.shared, directory, position);
-        let restored = self.shared.write_within(&Span::default(), restore);
+        let restored = self.shared.change(Change::Within(&Span::default()), restore);
         self.shared.restores.fetch_add(1, Ordering::SeqCst);
         self.shared.changes.fetch_add(1, Ordering::SeqCst);
         restored

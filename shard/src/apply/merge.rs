@@ -56,7 +56,7 @@ impl Run<'_> {
         let descriptor = local::descriptor(self.shared.shard);
         self.batch().put(Cf::Local, descriptor, changed.encode_to_vec());
         self.settle()?;
-        self.shared.set_range(changed);
+        self.shared.set_range(changed)?;
         Ok(done())
     }
 }
@@ -105,7 +105,7 @@ pub(super) fn absorb(left: &Shared, right: &Shared, mut range: kv::Range) -> Res
     // A lock on a key that was split off, led elsewhere and merged back would pass for one that was never lost.
     left.locks.end_tenure();
     reload(left, &range.span.as_ref().map(inner_span).unwrap_or_default())?;
-    left.set_range(range);
+    left.set_range(range)?;
     left.range_changed.notify_one();
     Ok(())
 }

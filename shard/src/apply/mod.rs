@@ -13,6 +13,7 @@ mod intents;
 mod load;
 mod machine;
 mod merge;
+mod observers;
 mod range;
 mod records;
 mod replicated_locks;

@@ -14,6 +14,7 @@ use storage::{Cf, Engine, Span};
 
 use super::{
     machine::{Effect, Run, Shared, done, failed, fatal},
+    observers::Change,
     replicated_locks::load_kept,
 };
 use crate::{intent_keys::Known, local};
@@ -48,7 +49,7 @@ impl Run<'_> {
         let own = kv::Range { span: Some(own), epoch, ..range };
         let descriptor = local::descriptor(self.shared.shard);
         self.batch().put(Cf::Local, descriptor, own.encode_to_vec());
-        self.shared.set_range(own);
+        self.shared.set_range(own)?;
         pause::thread("split: after the range");
         for (start, shard) in split.at.iter().zip(&split.new_shards).rev() {
             self.shared.neighbours.hand_histogram(ShardId(*shard), self.shared.histogram.split_off(start));
@@ -71,7 +72,7 @@ impl Run<'_> {
         self.settle()?;
         let span = delete.span.unwrap_or_default();
         let span = Span::new(span.start.to_vec(), span.end.to_vec());
-        self.shared.write_within(&span, || self.shared.engine.discard(Cf::Data, &span)).map_err(fatal)?;
+        self.shared.change(Change::Within(&span), || self.shared.engine.discard(Cf::Data, &span).map_err(fatal))?;
         self.batch().delete_range(Cf::Data, span.clone());
         self.batch().delete_range(Cf::Intents, span.clone());
         self.settle()?;

@@ -70,7 +70,7 @@ pub(super) fn restore(shared: &Shared, directory: &Path, position: Bytes) -> Res
         absorb(shared, &right, own)?;
     }
     clear(shared)?;
-    shared.set_range(range.clone());
+    shared.set_range(range.clone())?;
     clear(shared)?;
     for (name, cf, _) in spans(shared) {
         let tables = tables(directory, name).map_err(|error| Fatal::files(&error))?;

@@ -169,17 +169,18 @@ impl ColumnarCache {
     }
 
     /// Runs the write of a batch to the engine.
-    pub(crate) fn write(
+    pub(crate) fn write<E: From<storage::Error>>(
         &self,
         engine: &dyn Engine,
         batch: &Arc<Batch>,
-        write: impl FnOnce() -> storage::Result<()>,
-    ) -> storage::Result<()> {
+        write: impl FnOnce() -> Result<(), E>,
+    ) -> Result<(), E> {
         let mut state = self.state.lock();
         state.note_batch(batch, &self.memory);
         let earlier = state.writing.replace(Arc::clone(batch));
         assert!(earlier.is_none(), "one batch at a time is noted and written");
-        let outcome = MutexGuard::unlocked(&mut state, || self.manifest.write(engine).and_then(|()| write()));
+        let outcome =
+            MutexGuard::unlocked(&mut state, || self.manifest.write(engine).map_err(E::from).and_then(|()| write()));
         state.writing = None;
         outcome
     }

@@ -105,9 +105,9 @@ impl EmptySpans {
         ReadView { snapshot: Arc::from(self.engine.snapshot()), ts, empty, cache: Some(Arc::clone(self)) }
     }
 
-    /// Writes a batch to the engine.
-    pub(crate) fn write(&self, batch: &Batch) -> Result<()> {
-        self.change(|state| state.remove_written(batch), || self.engine.write(batch))
+    /// Runs the write of a batch to the engine.
+    pub(crate) fn write<T>(&self, batch: &Batch, write: impl FnOnce() -> T) -> T {
+        self.change(|state| state.remove_written(batch), write)
     }
 
     /// Runs something that changes versions within a span in another way.

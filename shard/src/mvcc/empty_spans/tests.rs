@@ -48,7 +48,7 @@ impl Fixture {
 
     fn write(&mut self, keys: Range<u8>, is_put: bool) {
         let batch = self.batch(keys, is_put);
-        self.cache.write(&batch).expect("memory takes every write");
+        self.cache.write(&batch, || self.engine.write(&batch)).expect("memory takes every write");
     }
 
     fn plain(&self, span: &Span, ts: u64, direction: Direction) -> Rows {
@@ -237,7 +237,7 @@ fn run(steps: Vec<Step>) {
             Step::DeleteRange(keys) => {
                 let mut batch = Batch::default();
                 batch.delete_range(Cf::Data, span(&keys));
-                fixture.cache.write(&batch).expect("memory takes every write");
+                fixture.cache.write(&batch, || fixture.engine.write(&batch)).expect("memory takes every write");
             }
             Step::Collect(age) => fixture.collect(fixture.now.saturating_sub(age)),
             Step::Scan(keys, age, direction) => {
