@@ -10,11 +10,19 @@
 
 use ahash::AHashSet;
 use bytes::Bytes;
-use catalog::key::forwarding::{self, Fate};
-use proto::Timestamp;
+use catalog::{
+    ColumnId, TableDescriptor,
+    key::forwarding::{self, Fate},
+    row::decode_row,
+};
+use proto::{Timestamp, kv::LockMode};
 use sql_error::{SqlError, SqlResult, SqlState};
 
-use super::yield_point;
+use super::{
+    expand_locked, expand_seen,
+    writer::{changes_any, key_columns},
+    yield_point,
+};
 
 /// Changes of one row's key that a statement follows. Each costs two requests, so this many take some seconds.
 const MOVES_MAX: usize = 100_000;
@@ -44,8 +52,8 @@ pub fn forward(txn: &mut kv::Txn, row_key: &[u8], fate: Fate<'_>) {
     txn.delete_guarded(forwarding::encode(row_key, step, fate).into());
 }
 
-/// Locks the rows that had these keys at the statement's snapshot; one answer for each, in order. Only READ COMMITTED follows
-/// them: the other levels fail on any row that is `newer_than_snapshot`.
+/// Locks the rows that had these keys at the statement's snapshot; one answer for each, in order. READ COMMITTED follows them. The
+/// other levels fail on a row that is `newer_than_snapshot`, unless it is [only shared](share_snapshot_version).
 pub async fn lock_latest(txn: &mut kv::Txn, keys: &[Bytes], lock: kv::RowLock) -> SqlResult<Vec<Latest>> {
     let mut rows: Vec<Latest> = Vec::with_capacity(keys.len());
     // In parts, so that a deleted row's key is unlocked before the wait for a later row. PostgreSQL holds nothing of such a row.
@@ -54,12 +62,32 @@ pub async fn lock_latest(txn: &mut kv::Txn, keys: &[Bytes], lock: kv::RowLock) -
         let locked = txn.lock_until_missing(left, lock).await?;
         rows.extend(left.iter().cloned().zip(locked));
         let part = &mut rows[done..];
-        if txn.isolation() == kv::Isolation::ReadCommitted && part.iter().any(|(_, row)| row.newer_than_snapshot) {
+        let follows = txn.isolation() == kv::Isolation::ReadCommitted || lock.mode == LockMode::KeyShare;
+        if follows && part.iter().any(|(_, row)| row.newer_than_snapshot) {
             let since = txn.snapshot().await?;
             Box::pin(follow(txn, part, (lock, since))).await?;
         }
     }
     Ok(rows)
+}
+
+/// What FOR KEY SHARE answers for the row that had a key: at the stricter levels the version of the snapshot, if its keys are still those.
+#[boxed::future]
+pub async fn share_snapshot_version(
+    txn: &mut kv::Txn,
+    table: &TableDescriptor,
+    key: &Bytes,
+    latest: Latest,
+) -> SqlResult<Latest> {
+    let is_changed = txn.isolation() != kv::Isolation::ReadCommitted && latest.1.newer_than_snapshot && latest.0 == key;
+    let Some(new) = latest.1.value.clone().filter(|_| is_changed) else { return Ok(latest) };
+    let Some(old) = txn.get(std::slice::from_ref(key)).await?.swap_remove(0) else { return Ok(latest) };
+    let all: Vec<ColumnId> = table.columns.iter().map(|column| column.id).collect();
+    let (old, new) = (expand_seen(txn, key, old, &all).await?, expand_locked(txn, key, new, &all).await?);
+    if changes_any(&key_columns(table), &decode_row(table, &old)?, &decode_row(table, &new)?) {
+        return Ok(latest);
+    }
+    Ok((latest.0, kv::LockedRow { value: Some(old), newer_than_snapshot: false, ..latest.1 }))
 }
 
 /// Waits for the row whose version of `seen_at` was the newest at a key. It has no value if it has left the key by then, even if

@@ -33,7 +33,7 @@ pub use filling::{Filling, Sink};
 pub use guard::admits;
 pub(crate) use guard::key_values;
 pub use journal::{Recorder, journal_of};
-pub use latest::{Latest, forward, has_left_partition, lock_latest, lock_same_row};
+pub use latest::{Latest, forward, has_left_partition, lock_latest, lock_same_row, share_snapshot_version};
 pub use messages::{check_violation, duplicated, hidden_row, null_value, outside_partition};
 pub(crate) use messages::{describe_entry, describe_key, detailed};
 pub use out_of_line::StoredRow;

@@ -71,6 +71,17 @@ pub struct TableWriter {
     recorder: Option<Box<Recorder>>,
 }
 
+/// Positions of the columns to which a foreign key could refer.
+pub(super) fn key_columns(table: &TableDescriptor) -> Vec<usize> {
+    let keys = table.indexes.iter().filter(|index| index.unique && index.predicate.is_none());
+    let columns = keys.filter(|index| !index.has_expressions()).flat_map(|index| &index.columns);
+    columns.filter_map(|column| table.position(column.column)).collect()
+}
+
+pub(super) fn changes_any(columns: &[usize], old: &[Datum], new: &[Datum]) -> bool {
+    columns.iter().any(|at| !is_unchanged(&old[*at], &new[*at]))
+}
+
 /// A new row with its keys.
 #[derive(Default)]
 pub struct NewRow {
@@ -84,9 +95,7 @@ pub struct NewRow {
 impl TableWriter {
     pub fn new(table: Arc<TableDescriptor>, schema: Arc<str>, indexes: Vec<IndexPlan>) -> Self {
         let costly_inputs = indexes.iter().map(|index| index.costly_inputs(&table)).collect();
-        let keys = table.indexes.iter().filter(|index| index.unique && index.predicate.is_none());
-        let columns = keys.filter(|index| !index.has_expressions()).flat_map(|index| &index.columns);
-        let key_columns = columns.filter_map(|column| table.position(column.column)).collect();
+        let key_columns = key_columns(&table);
         Self { table, schema, indexes, costly_inputs, key_columns, recorder: None }
     }
 
@@ -159,7 +168,7 @@ impl TableWriter {
 
     /// Whether two versions of a row differ in one of them.
     pub fn changes_key(&self, old: &[Datum], new: &[Datum]) -> bool {
-        self.key_columns.iter().any(|at| !is_unchanged(&old[*at], &new[*at]))
+        changes_any(&self.key_columns, old, new)
     }
 
     /// Replaces rows that are locked, and counts them in `done`. Those that change a value to which a foreign key could refer are locked

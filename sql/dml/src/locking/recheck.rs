@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use access::{
     partitions,
-    rows::{Latest, expand_locked, expand_seen, lock_latest, yield_point},
+    rows::{Latest, expand_locked, expand_seen, lock_latest, share_snapshot_version, yield_point},
 };
 use bytes::Bytes;
 use catalog::{
@@ -18,7 +18,7 @@ use catalog::{
 use kv::Prefetch;
 use optimizer::recheck::{Recheck, StaleRow, Versions};
 use plan::{Query, TableScan};
-use proto::kv::WaitPolicy;
+use proto::kv::{LockMode, WaitPolicy};
 use query::{SpillQueue, interpreter::KeptRowPlan};
 use results::Served;
 use sql_error::{SqlError, SqlResult, SqlState};
@@ -286,7 +286,7 @@ impl<'q> LockingQuery<'q> {
         let mut rows: Vec<Candidate> =
             rows.into_iter().map(|row| Candidate { row, latest: vec![None; keys], is_deleted: false }).collect();
         for lock in &self.locks {
-            lock_candidates(host, &mut rows, (&self.references, self.locker), lock).await?;
+            lock_candidates(host, &mut rows, (self.query, &self.references, self.locker), lock).await?;
         }
         if self.locker != Locker::Merge {
             rows.iter_mut().for_each(Candidate::skip_if_deleted);
@@ -345,11 +345,10 @@ impl<'q> LockingQuery<'q> {
             versions: Vec::new(),
         };
         let mut versioned: Vec<StaleRow> = stale.iter().map(unversioned).collect();
-        let scans = plan::visit::scans_of(self.query);
         for reference in &self.locked {
-            let scan = scans.iter().find(|scan| scan.reference == *reference);
+            let scan = scan_of(self.query, *reference)?;
             let place = self.references.iter().position(|known| known == reference);
-            let (scan, place) = scan.zip(place).ok_or_else(|| SqlError::internal("a locked table is not read"))?;
+            let place = place.ok_or_else(|| SqlError::internal("a locked table is not read"))?;
             let keys: Vec<Bytes> = stale.iter().filter_map(|(_, row)| row.key(place)).collect();
             let olds = txn.get(&keys).await?;
             let mut olds = keys.iter().zip(olds);
@@ -358,7 +357,8 @@ impl<'q> LockingQuery<'q> {
                 if let Some((key, found)) = &row.latest[place]
                     && let Some((old_key, old_value)) = olds.next()
                 {
-                    let wanted = columns_at(scan, old_key)?;
+                    let wanted: Vec<ColumnId> =
+                        table_at(scan, old_key)?.columns.iter().map(|column| column.id).collect();
                     if let Some(value) = old_value {
                         old = Some(scanned(scan, old_key, &expand_seen(txn, old_key, value, &wanted).await?)?);
                     }
@@ -376,7 +376,7 @@ impl<'q> LockingQuery<'q> {
 async fn lock_candidates(
     host: &mut dyn Host,
     rows: &mut [Candidate],
-    (references, locker): (&[usize], Locker),
+    (query, references, locker): (&Query, &[usize], Locker),
     (wanted, LockRequest { mode, wait }): &TableLock,
 ) -> SqlResult<()> {
     let (mut keys, mut owners) = (Vec::new(), Vec::new());
@@ -389,7 +389,13 @@ async fn lock_candidates(
     }
     let timeout_ms = host.lock_timeout_ms();
     let (txn, lock) = (host.txn(), kv::RowLock { mode: *mode, wait: *wait, timeout_ms });
-    for ((at, place), (key, found)) in owners.into_iter().zip(lock_latest(txn, &keys, lock).await?) {
+    let locked = lock_latest(txn, &keys, lock).await?;
+    for (((at, place), old_key), mut latest) in owners.into_iter().zip(&keys).zip(locked) {
+        if *mode == LockMode::KeyShare && latest.1.newer_than_snapshot {
+            let table = table_at(scan_of(query, references[place])?, old_key)?;
+            latest = share_snapshot_version(txn, table, old_key, latest).await?;
+        }
+        let (key, found) = latest;
         if found.newer_than_snapshot && txn.isolation() != kv::Isolation::ReadCommitted {
             return Err(concurrent_change(locker != Locker::Select && found.value.is_none()));
         }
@@ -398,13 +404,17 @@ async fn lock_candidates(
     Ok(())
 }
 
-/// The columns of the table that holds a row of a scan.
-fn columns_at(scan: &TableScan, key: &[u8]) -> SqlResult<Vec<ColumnId>> {
-    let table = match &scan.members {
+fn scan_of(query: &Query, reference: usize) -> SqlResult<&TableScan> {
+    let scan = plan::visit::scans_of(query).into_iter().find(|scan| scan.reference == reference);
+    scan.ok_or_else(|| SqlError::internal("a locked table is not read"))
+}
+
+/// The table that holds a row of a scan.
+fn table_at<'s>(scan: &'s TableScan, key: &[u8]) -> SqlResult<&'s catalog::TableDescriptor> {
+    Ok(match &scan.members {
         None => &scan.table,
         Some(all) => &all.tables[partitions::owner(all, key)?].table,
-    };
-    Ok(table.columns.iter().map(|column| column.id).collect())
+    })
 }
 
 /// A stored row as a scan shows it.

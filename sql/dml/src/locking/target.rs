@@ -10,7 +10,10 @@ use std::sync::Arc;
 use access::{
     eval,
     paths::{Answered, Indexed, Path, Paths, Point},
-    rows::{Latest, PartDecoder, expand_locked, expand_seen, lock_latest, lock_same_row, try_expand_seen, yield_point},
+    rows::{
+        Latest, PartDecoder, expand_locked, expand_seen, lock_latest, lock_same_row, share_snapshot_version,
+        try_expand_seen, yield_point,
+    },
 };
 use bytes::Bytes;
 use catalog::{
@@ -220,7 +223,11 @@ impl Dml<'_> {
             }
         }
         let request = self.row_lock(lock);
-        let (key, found) = Box::pin(lock_latest(self.txn, &[row_key], request)).await?.swap_remove(0);
+        let mut latest = Box::pin(lock_latest(self.txn, std::slice::from_ref(&row_key), request)).await?.swap_remove(0);
+        if lock.mode == LockMode::KeyShare {
+            latest = share_snapshot_version(self.txn, &plan.table, &row_key, latest).await?;
+        }
+        let (key, found) = latest;
         Ok(self.qualifying(plan, wanted, [((key, value), found)], plan.condition.as_ref()).await?.pop())
     }
 
