@@ -28,7 +28,7 @@ pub enum LockClass {
     Catalog = 1,
     /// Shared by whatever is written in a database, against changes whose dependents cannot be told.
     Database,
-    /// Of all roles, since memberships must not form a cycle.
+    /// Of all memberships of roles, which must not form a cycle.
     Roles,
     /// The operators, casts, collations and extensions of a database, some of which are unique over its schemas.
     SchemaParts,
@@ -120,7 +120,7 @@ impl Builder<'_> {
             (_, Some(_)) => self.lock(whole_database, AccessShare),
             _ => {}
         }
-        if matches!(object, Descriptor::Role(_)) {
+        if memberships(old) != memberships(new) {
             self.lock(LockClass::Roles.of(Oid::INVALID, 0), ShareUpdateExclusive);
         }
         let Some(new) = new else { return Ok(()) };
@@ -236,7 +236,7 @@ fn without_statistics(table: &TableDescriptor) -> TableDescriptor {
 }
 
 /// Whether it is the work of ANALYZE or VACUUM, which any other change of the table may overwrite.
-pub(crate) fn changes_only_statistics(difference: &Difference<'_>) -> bool {
+pub fn changes_only_statistics(difference: &Difference<'_>) -> bool {
     let (Some(Descriptor::Table(old)), Some(Descriptor::Table(new))) = (difference.old, difference.new) else {
         return false;
     };
@@ -260,6 +260,13 @@ fn keeps_dependents(old: &Descriptor, new: &Descriptor) -> bool {
             (Descriptor::Schema(old), Descriptor::Schema(new)) => keeps_parts(old, Some(new)),
             _ => true,
         }
+}
+
+fn memberships(object: Option<&Descriptor>) -> &[catalog::rights::Membership] {
+    match object {
+        Some(Descriptor::Role(role)) => &role.member_of,
+        _ => &[],
+    }
 }
 
 fn as_schema(object: Option<&Descriptor>) -> Option<&SchemaDescriptor> {

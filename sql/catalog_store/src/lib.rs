@@ -44,7 +44,7 @@ pub(crate) use cache::encode_version;
 pub(crate) use changed::{note, note_on};
 pub use codec::{decode, encode};
 pub use dropped::{dropped, dropped_entries, dropped_index, dropped_spans, given_up, loading};
-pub use footprint::{Footprint, LockClass, defining_oid, descriptor_lock};
+pub use footprint::{Footprint, LockClass, changes_only_statistics, defining_oid, descriptor_lock};
 pub use keys::{
     advisory_key, analyzer_key, builder_key, building_key, building_span, descriptor_key, descriptor_span, dropped_key,
     dropped_span, mock_secret_key, nothing_key, notification_key, notified_key, parse_building_key,
