@@ -64,6 +64,12 @@ impl Changes<'_> {
             prepared: Vec::new(),
             privacy: crate::privacy::Privacy { schema: None, ..self.privacy },
         };
+        // All of them first, so that rows and the positions of sequences are of one moment.
+        for object in source.catalog.objects() {
+            if let Descriptor::Table(table) = object {
+                copy.lock_table(table).await?;
+            }
+        }
         let mut groups: HashMap<u32, u32> = HashMap::new();
         for object in source.catalog.objects().filter(|object| is_own(object)) {
             match object {
@@ -91,7 +97,6 @@ impl Changes<'_> {
         groups: &mut HashMap<u32, u32>,
         renumbered: &Renumbered,
     ) -> SqlResult<()> {
-        self.lock_table(table).await?;
         let mut copied = table.clone();
         if let Sharding::Hash { group, .. } = &mut copied.sharding {
             let id = match groups.get(&group.id) {

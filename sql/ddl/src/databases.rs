@@ -67,6 +67,16 @@ impl Changes<'_> {
             self.wait_for_others(source.oid, || format!("source database \"{}\"", source.name)).await?;
             self.copy_objects(&snapshot, target).await?;
         }
+        // The template's catalog has no place in a footprint. So it is compared, once nobody can change it any more.
+        self.store.lock_version(self.txn.kv, proto::kv::WaitPolicy::Block, self.draft.actor.lock_timeout_ms).await?;
+        let newest = self.store.catalog().get(source.oid).await?;
+        let counts = |one: &catalog::Difference<'_>| {
+            one.new.or(one.old).is_some_and(crate::copy_database::is_own)
+                && !catalog_store::changes_only_statistics(one)
+        };
+        if snapshot.catalog.differences(&newest.catalog).iter().any(counts) {
+            return Err(crate::object_locks::outdated());
+        }
         if snapshot.catalog.schema("public").is_none() {
             // They belong to the new database, whose catalog this session does not see.
             for object in catalog_store::public_schema() {

@@ -20,6 +20,7 @@ use crate::{
     Changes,
     lock_modes::{adds_foreign_key, locked_relations},
     privacy::Scope,
+    role_uses::has_own_use,
 };
 
 /// How often a name may lead to another relation after a wait.
@@ -57,8 +58,8 @@ impl Changes<'_> {
     /// Locks the relations that a statement names, if it may run. Answers them, for `pg_locks`.
     #[boxed::future]
     pub async fn lock_named(&mut self, ddl: &Ddl) -> SqlResult<Vec<(Oid, ObjectMode)>> {
-        // These read and write the catalogs of other databases, which have no place in a footprint.
-        if matches!(ddl, Ddl::CreateDatabase { .. } | Ddl::DropDatabase { .. }) {
+        // It writes the catalog of another database, which has no place in a footprint.
+        if matches!(ddl, Ddl::DropDatabase { .. }) {
             self.draft.authorize(ddl)?;
             self.lock_unless_private(false, Vec::new(), WaitPolicy::Block).await?;
             self.store.lock_version(self.txn.kv, WaitPolicy::Block, self.draft.actor.lock_timeout_ms).await?;
@@ -184,8 +185,9 @@ impl Changes<'_> {
         let is_new = |one: &&Difference<'_>| one.old.and_then(stored_under) != one.new.and_then(stored_under);
         let ids = shared.iter().filter(is_new).filter_map(|one| stored_under(one.new?));
         let ids: Vec<u32> = ids.filter(|id| self.txn.private.has_id(*id)).collect();
-        let drops_role = |one: &Difference<'_>| matches!((one.old, one.new), (Some(Descriptor::Role(_)), None));
-        let (drops_role, is_private) = (shared.iter().any(drops_role), shared.is_empty());
+        let drops_role = |one: &&Difference<'_>| matches!((one.old, one.new), (Some(Descriptor::Role(_)), None));
+        let dropped_roles: Vec<Oid> = shared.iter().filter(drops_role).map(|one| one.oid).collect();
+        let is_private = shared.is_empty();
         reserved_ids::publish(self.txn.kv, &ids).await?;
         let has_new_locks =
             self.lock_unless_private(is_private, footprint.locks().collect(), WaitPolicy::Block).await?;
@@ -193,8 +195,11 @@ impl Changes<'_> {
         let own = self.base.after_statement(self.draft.catalog, footprint, self.privacy.schema);
         let newest = self.store.catalog().rebase(&own).await?.ok_or_else(outdated)?;
         // What another database has given the role meanwhile is not in this one's catalog.
-        if drops_role && has_new_locks && !Arc::ptr_eq(&newest, &own) {
-            return Err(outdated());
+        if has_new_locks && !dropped_roles.is_empty() {
+            let others = self.store.catalog().others(self.draft.actor.database).await?;
+            if others.iter().any(|other| dropped_roles.iter().any(|role| has_own_use(&other.catalog, *role))) {
+                return Err(outdated());
+            }
         }
         *self.txn.changes = Some(newest);
         Ok(())

@@ -230,3 +230,8 @@ fn is_shared(catalog: &Catalog, found: &RoleUse) -> bool {
         _ => false,
     }
 }
+
+/// Whether an object of a database alone depends on a role.
+pub(crate) fn has_own_use(catalog: &Catalog, role: Oid) -> bool {
+    role_uses(catalog, role).iter().any(|found| !is_shared(catalog, found))
+}
