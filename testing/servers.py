@@ -90,7 +90,7 @@ class Server:
         raise AssertionError(f"this has not failed: {text}")
 
     def now(self) -> str:
-        """A time before every later commit. It is after all earlier ones, unless the meta leader has just changed."""
+        """A time before every later commit, and after all earlier ones."""
         time.sleep(0.005)
         now = self.value("SELECT date_trunc('milliseconds', clock_timestamp())::text")
         time.sleep(0.005)

@@ -61,6 +61,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is upgraded, but a node that is down or older holds the cluster version back."
+      - alert: ShardDBClockWrong
+        expr: sharddb_clock_wrong == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} is wrong. A second wrong clock can move the cluster's time."
       - alert: ShardDBSlowDisk
         expr: histogram_quantile(0.99, rate(sharddb_raft_log_sync_seconds_bucket[5m])) > 0.25
         for: 10m

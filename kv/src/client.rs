@@ -17,9 +17,8 @@ use crate::{
     Error, MetaClient, RangeMap, ReadLeases, Regions, Result, Route, TaskRegistry, Transport, Txn, TxnOptions,
     as_of::{Past, ReadAt},
     decision_deferral::DecisionDeferral,
-    fast_path::FastPath,
-    lock_spans::Running,
-    releasing::Releasing,
+    locks::{fast_path::FastPath, releasing::Releasing, sites::Running},
+    node_lease::NodeLease,
     retry::{Attempts, Stale},
     router::Router,
     sessions::SessionsHost,
@@ -47,6 +46,8 @@ pub(crate) struct Inner {
     pub(crate) releasing: Releasing,
     pub(crate) deferral: DecisionDeferral,
     pub(crate) fast_path: FastPath,
+    pub(crate) lease: NodeLease,
+    pub(crate) catalog_changes: crate::CatalogChanges,
     pub(crate) past: Past,
     regions: Regions,
     read_leases: ReadLeases,
@@ -96,6 +97,8 @@ impl Client {
                 releasing: Releasing::default(),
                 deferral: DecisionDeferral::default(),
                 fast_path: FastPath::default(),
+                lease: NodeLease::default(),
+                catalog_changes: Default::default(),
                 past: Past::default(),
                 regions: Regions::default(),
                 read_leases: ReadLeases::default(),
@@ -248,7 +251,13 @@ impl Client {
     /// Sends one request to a route's shard. Failures that another route may mend are `Stale`: the request may have been
     /// carried out all the same, which does no harm to any but a one-phase commit ([`Commit.retried`](kv::Commit)).
     pub(crate) async fn send(&self, route: &Route, txn: TxnId, body: request::Body) -> Result<Routed<response::Body>> {
-        self.send_guarded(route, txn, Vec::new(), body).await
+        use request::Body::{Get, Rank, Scan, ScanSpans};
+        let reads_intents = txn != TxnId::default() && matches!(body, Get(_) | Scan(_) | ScanSpans(_) | Rank(_));
+        let answer = self.send_guarded(route, txn, Vec::new(), body).await?;
+        if reads_intents {
+            self.check_intents(txn).await?;
+        }
+        Ok(answer)
     }
 
     /// The same, refused where a table has been changed by a catalog newer than its guard.
@@ -330,13 +339,6 @@ impl Client {
         let header = || kv::Header { txn: txn.0, ..kv::Header::default() };
         let send = |(node, release)| self.exchange(node, header(), request::Body::ReleaseLocks(release));
         Box::pin(crate::fan_out::fan_out(releases.into_iter().map(send).collect())).await;
-    }
-
-    /// Tells every node that can be reached of the newest catalog version, so that statements that begin later anywhere see
-    /// the change. One that cannot be reached hears of it with its next sign of life.
-    #[boxed::future]
-    pub async fn announce_catalog(&self) {
-        self.tell_others(&kv::Header::default()).await;
     }
 
     /// Tells every node that can be reached what a header says.

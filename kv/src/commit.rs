@@ -3,18 +3,14 @@
 //! One shard written: one request (`commit_one_phase`). Several: two phases, run by a task of their own
 //! (`TwoPhase::run`) so that a client that goes away cannot leave the transaction half way.
 
-use ahash::AHashMap;
-use bytes::Bytes;
-use proto::{LOCKED_ELSEWHERE, Timestamp, TxnId, kv};
+use proto::{ClusterVersion, LOCKED_ELSEWHERE, Timestamp, TxnId, kv};
 use telemetry::{metrics::CommitKind, round_trips, trace};
 use tokio::sync::{oneshot, watch};
 
 use crate::{
     Client, Error, Isolation, PendingSplit, Result, Route, Txn,
-    buffer::Buffered,
     intents::Flushed,
-    lock_spans::LockSpans,
-    locks::Grant,
+    locks::{proof::Claims, sites::LockSites},
     one_phase::OnePhase,
     parallel_commit::Staged,
     reads::ReadSet,
@@ -60,10 +56,9 @@ impl Txn {
             return Err(settled.err().unwrap_or(forgotten));
         }
         if !self.has_writes() {
-            std::mem::take(&mut self.lock_spans).release().await;
-            return Ok(None);
+            return self.commit_locks().await.map(|()| None);
         }
-        if let Err(error) = self.relieve_for_commit().await {
+        if let Err(error) = self.relieve_for_commit().await.and(self.check_lease().await) {
             self.undo().await;
             return Err(error);
         }
@@ -74,6 +69,27 @@ impl Txn {
             None => self.commit_two_phase().await,
         };
         result.map(Some)
+    }
+
+    /// Commits a transaction that has written nothing. Its client may still have acted on its locks.
+    async fn commit_locks(&mut self) -> Result<()> {
+        let (locks, mut verified) = (self.locks.take_claims(), self.check_lease().await);
+        let (claims, sites) =
+            (Claims { client: &self.client, txn: self.id, locks: &locks }, std::mem::take(&mut self.locks.sites));
+        let at = self.commit_floor();
+        if verified.is_ok() && !claims.are_safe() {
+            verified = Box::pin(claims.verify()).await;
+            if verified.is_ok()
+                && at != Timestamp::ZERO
+                && self.client.cluster_version() >= ClusterVersion::STAGED_LOCKS
+            {
+                // This needs no answer, so the commit takes one round trip.
+                sites.release_committed(at, false).await;
+                return Ok(());
+            }
+        }
+        sites.release().await;
+        verified
     }
 
     /// Undoes everything and frees the locks.
@@ -92,7 +108,7 @@ impl Txn {
     /// The same for somebody in a hurry. Where there is much to undo, that goes on in the background, and the locks are held
     /// until it is done.
     pub async fn rollback_soon(self) {
-        let is_much = self.is_large() || self.locks.len() > UNDONE_AT_ONCE_MAX;
+        let is_much = self.is_large() || self.locks.rows.len() > UNDONE_AT_ONCE_MAX;
         let permit = is_much.then(|| self.client.inner.resolving.clone().try_acquire_owned().ok()).flatten();
         let Some(permit) = permit else { return self.rollback().await };
         tokio::spawn(async move {
@@ -103,7 +119,7 @@ impl Txn {
 
     /// Rolls back in the background; for a transaction that is dropped.
     pub(crate) fn abandon(&mut self) {
-        if self.lock_spans.is_empty() && self.flushed.is_none() {
+        if self.locks.sites.is_empty() && self.flushed.is_none() {
             return;
         }
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
@@ -115,20 +131,20 @@ impl Txn {
     }
 
     fn undoing(&mut self) -> impl Future<Output = ()> + use<> {
-        let (pipelined, flushed, lock_spans) =
-            (self.pipelined.take(), self.flushed.take(), std::mem::take(&mut self.lock_spans));
+        let (pipelined, flushed, lock_sites) =
+            (self.pipelined.take(), self.flushed.take(), std::mem::take(&mut self.locks.sites));
         let (client, id) = (self.client.clone(), self.id);
         async move {
             if let Some(pipelined) = pipelined {
                 pipelined.end().await;
             }
-            undo(client, id, flushed, lock_spans).await;
+            undo(client, id, flushed, lock_sites).await;
         }
     }
 
     /// The one route that holds every write and every span to validate, if there is one.
     fn single_route(&self) -> Option<Route> {
-        if self.flushed.is_some() || !self.exclusive_locks.is_empty() {
+        if self.flushed.is_some() || !self.locks.exclusive.is_empty() {
             return None;
         }
         let map = self.client.ranges();
@@ -139,7 +155,7 @@ impl Txn {
                 route.contains(&span.start) && (route.end.is_empty() || (!span.end.is_empty() && span.end <= route.end))
             })
         };
-        (route.contains(last) && self.locks.keys().all(|key| route.contains(key)) && spans_inside())
+        (route.contains(last) && self.locks.claimed_keys().all(|key| route.contains(&key)) && spans_inside())
             .then(|| route.clone())
     }
 
@@ -162,7 +178,7 @@ impl Txn {
         let outcome = attempts.run(route).await;
         match outcome {
             Ok(Some((timestamp, node))) => {
-                std::mem::take(&mut self.lock_spans).release_but(Some(node)).await;
+                std::mem::take(&mut self.locks.sites).release_but(Some(node)).await;
                 Ok(timestamp)
             }
             // The range was split: the writes may belong to several shards now.
@@ -221,9 +237,10 @@ impl Txn {
         if self.options.isolation != Isolation::Serializable {
             reads = ReadSet::default();
         }
-        let is_plain = flushed.is_none() && self.fences.is_empty() && self.exclusive_locks.is_empty();
+        let is_plain = flushed.is_none() && self.fences.is_empty() && self.locks.exclusive.is_empty();
+        let are_safe = Claims { client: &self.client, txn: self.id, locks: &changes.locked }.are_safe();
         Ok(TwoPhase {
-            staged: is_plain.then(|| Staged::of(&self.client, &changes, &reads)).flatten(),
+            staged: is_plain.then(|| Staged::of(&self.client, &changes, are_safe, &reads)).flatten(),
             floor: (flushed.is_none() && known.is_some()).then(|| Floor::of(self)).flatten(),
             client: self.client.clone(),
             id: self.id,
@@ -234,21 +251,18 @@ impl Txn {
             snapshot: self.registered_snapshot().unwrap_or(Timestamp::ZERO),
             fences: std::mem::take(&mut self.fences),
             guards: std::mem::take(&mut self.guards),
-            exclusive_locks: std::mem::take(&mut self.exclusive_locks),
+            exclusive_locks: std::mem::take(&mut self.locks.exclusive),
             flushed,
-            lock_spans: std::mem::take(&mut self.lock_spans),
+            lock_sites: std::mem::take(&mut self.locks.sites),
         })
     }
 
     /// Takes out what a commit is about.
     pub(crate) fn take_changes(&mut self) -> Changes {
         assert!(self.pipelined.is_none(), "a pipelined insert or load is settled before the transaction commits");
-        let may_guard = self.locks.values().any(|grant| grant.mode != kv::LockMode::KeyShare);
-        let writes = self.buffer.take_all().map(|write| with_grant(&mut self.locks, write)).collect();
-        let locked = |(key, Grant { version, tenure, .. })| kv::LockedKey { key, locked_version: version, tenure };
-        let mut locked: Vec<kv::LockedKey> = std::mem::take(&mut self.locks).into_iter().map(locked).collect();
-        locked.sort_unstable_by(|a, b| a.key.cmp(&b.key));
-        Changes { writes, locked, may_guard }
+        let may_guard = self.locks.rows.values().any(|grant| grant.mode != kv::LockMode::KeyShare);
+        let writes = self.buffer.take_all().map(|write| self.locks.take_write(write)).collect();
+        Changes { writes, locked: self.locks.take_claims(), may_guard }
     }
 }
 
@@ -261,15 +275,8 @@ pub(crate) struct Changes {
     may_guard: bool,
 }
 
-/// A write as requests carry it, with the lock on its key, which is taken out.
-pub(crate) fn with_grant(locks: &mut AHashMap<Bytes, Grant>, (key, buffered): (Bytes, Buffered)) -> kv::Write {
-    let other = if buffered.guarded { Grant::ELSEWHERE } else { Grant::default() };
-    let Grant { version, tenure, .. } = locks.remove(&key).unwrap_or(other);
-    kv::Write { key, value: buffered.value, locked_version: version, tenure }
-}
-
 /// Aborts what was flushed and frees the locks.
-async fn undo(client: Client, id: TxnId, mut flushed: Option<Flushed>, lock_spans: LockSpans) {
+async fn undo(client: Client, id: TxnId, mut flushed: Option<Flushed>, lock_sites: LockSites) {
     if let Some(pending) = flushed.as_mut().and_then(|flushed| flushed.pending.take()) {
         pending.end().await;
     }
@@ -278,5 +285,5 @@ async fn undo(client: Client, id: TxnId, mut flushed: Option<Flushed>, lock_span
     {
         resolve_spans(&client, id, decided, flushed.spans.clone(), &flushed.primary).await;
     }
-    lock_spans.release().await;
+    lock_sites.release().await;
 }

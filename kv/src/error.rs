@@ -22,9 +22,9 @@ pub enum Error {
         /// The row or span start.
         key: Bytes,
     },
-    /// The lock on a table was lost with a leader, and may have let a writer in.
-    #[error("could not serialize access because the lock on a table was lost")]
-    TableLockLost,
+    /// A lock was lost with a leader, or while this node was silent, and may have let somebody in.
+    #[error("could not serialize access because a lock was lost")]
+    LockLost,
     /// This transaction closed a cycle of waits.
     #[error("deadlock detected")]
     Deadlock {
@@ -108,7 +108,7 @@ impl Error {
         match self {
             Self::Conflict { .. }
             | Self::ReadWriteConflict { .. }
-            | Self::TableLockLost
+            | Self::LockLost
             | Self::StaleSchema { .. }
             | Self::SnapshotTooOld
             | Self::Expired
@@ -130,6 +130,7 @@ impl Error {
             Kind::Conflict(conflict) if conflict.reason == kv::READ_CONFLICT => {
                 Self::ReadWriteConflict { key: conflict.key }
             }
+            Kind::Conflict(conflict) if conflict.reason == kv::LOCK_LOST => Self::LockLost,
             Kind::Conflict(conflict) => Self::Conflict { key: conflict.key },
             Kind::Deadlock(deadlock) => Self::Deadlock { cycle: deadlock.cycle },
             Kind::LockNotAvailable(conflict) => Self::LockNotAvailable { key: conflict.key },
@@ -161,7 +162,7 @@ impl From<Error> for SqlError {
             Error::Deadlock { cycle } => {
                 sql.with_detail(deadlock_detail(&cycle)).with_hint("See server log for query details.")
             }
-            Error::ReadWriteConflict { .. } | Error::TableLockLost | Error::SnapshotTooOld => {
+            Error::ReadWriteConflict { .. } | Error::LockLost | Error::SnapshotTooOld => {
                 sql.with_hint("The transaction might succeed if retried.")
             }
             _ => sql,

@@ -8,7 +8,6 @@ use proto::kv;
 use crate::{
     Attempts, Prefetch, Result, Txn,
     buffer::Buffered,
-    commit::with_grant,
     intents::{Flushed, IntentRequest, IntentSender},
     pipelined_flushes::PendingFlush,
 };
@@ -40,6 +39,8 @@ impl Flush {
             Some(flushed) => flushed.primary.clone(),
             None => {
                 let begun_ms = txn.client.timestamp().await?.millis();
+                let epoch = txn.client.lease_epoch().await?;
+                txn.locks.sites.note_large(&txn.client, txn.id, *txn.lease_epoch.get_or_insert(epoch));
                 txn.flushed = Some(Flushed::new(txn, first.clone(), begun_ms));
                 first
             }
@@ -50,7 +51,7 @@ impl Flush {
 
     /// Of writes to distinct keys, in a transaction that is large already.
     pub(crate) fn new(txn: &mut Txn, writes: impl Iterator<Item = (Bytes, Buffered)>, primary: Bytes) -> Self {
-        let writes: Vec<kv::Write> = writes.map(|write| with_grant(&mut txn.locks, write)).collect();
+        let writes: Vec<kv::Write> = writes.map(|write| txn.locks.take_write(write)).collect();
         let locked = writes.iter().filter(|write| write.locked_version != proto::LOCKED_ELSEWHERE);
         Self {
             locked: locked.map(|write| write.key.clone()).collect(),
@@ -76,7 +77,7 @@ impl Flush {
             self.send().await?;
         }
         // The intents keep others out from now on.
-        txn.lock_spans.release_keys(&self.locked).await;
+        txn.locks.sites.release_keys(&self.locked).await;
         Ok(())
     }
 }

@@ -79,7 +79,7 @@ impl Txn {
         {
             return Ok(false);
         }
-        ends.iter().for_each(|(first, last)| self.exclusive_locks.note_load(first, last));
+        ends.iter().for_each(|(first, last)| self.locks.exclusive.note_load(first, last));
         let tables = ends.iter().map(|(first, _)| Bytes::copy_from_slice(table_part(first))).collect();
         let answer = tokio::spawn(carry_out(self.client.clone(), self.id, std::mem::take(new).into_bytes()));
         self.pipelined = Some(PipelinedInsert { tables, unknown: Vec::new(), answer });

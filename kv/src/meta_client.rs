@@ -1,5 +1,7 @@
 //! What the client needs of the meta group.
 
+use std::time::Duration;
+
 use proto::{
     CatalogVersion, ClusterVersion, Timestamp,
     meta::{RangeDescriptor, Ranges},
@@ -9,6 +11,9 @@ use crate::{BoxFuture, ClusterClient, Result};
 
 /// Timestamps that are taken at once. A millisecond has many more, so no new window is needed for them.
 pub(crate) const TIMESTAMPS_MAX: u64 = 1 << 14;
+
+/// A node that may have caches, and the epoch of its lease.
+pub type LeaseHolder = proto::meta::LeaseHolder;
 
 /// Access to the meta group: range map, timestamps, identifiers.
 pub trait MetaClient: Send + Sync {
@@ -40,6 +45,18 @@ pub trait MetaClient: Send + Sync {
 
     /// Raises the catalog version before a DDL commit and answers the new one.
     fn bump_catalog(&self) -> BoxFuture<'_, Result<CatalogVersion>>;
+
+    /// The epoch of this node's lease, unless that has expired.
+    fn lease(&self) -> Option<u64>;
+
+    /// For how long the lease has been expired; `None` if there has never been one.
+    fn lease_overdue(&self) -> Option<Duration>;
+
+    /// Gets a lease, and answers its epoch.
+    fn renew_lease(&self) -> BoxFuture<'_, Result<u64>>;
+
+    /// The nodes that may have caches. The leases of the `silent` ones are not renewed for a moment, and end if they have expired.
+    fn lease_holders(&self, silent: Vec<LeaseHolder>) -> BoxFuture<'_, Result<Vec<LeaseHolder>>>;
 
     /// The ranges that have changed after a version of the map, sorted by start key. After version 0 that is all of them.
     fn ranges_since(&self, version: u64) -> BoxFuture<'_, Result<Ranges>>;

@@ -41,7 +41,6 @@ use crate::{
     reads::{ReadSet, group_by_route, point_span},
     resolver::Urgency,
     two_phase::{Outcome, PrepareAnswers, TwoPhase, outcome_of},
-    validation::are_safe,
 };
 
 /// Keys of a transaction that is committed in one round. Whoever meets it may have to ask for each of them.
@@ -60,8 +59,8 @@ pub(crate) struct Staged {
 
 impl Staged {
     /// `None` if the transaction takes two rounds.
-    pub(crate) fn of(client: &Client, changes: &Changes, reads: &ReadSet) -> Option<Self> {
-        let locked = if are_safe(client, &changes.locked) { &[] } else { &changes.locked[..] };
+    pub(crate) fn of(client: &Client, changes: &Changes, are_locks_safe: bool, reads: &ReadSet) -> Option<Self> {
+        let locked = if are_locks_safe { &[] } else { &changes.locked[..] };
         if reads.has_ranges || changes.writes.len() + locked.len() > STAGED_KEYS_MAX {
             return None;
         }
@@ -126,19 +125,19 @@ impl TwoPhase {
             // Left to whoever meets it.
             None => {}
         }
-        self.take_lock_spans().release().await;
+        self.take_lock_sites().release().await;
     }
 
     /// The outcome is final, so the locks need not wait for the record.
     async fn release_and_resolve(&mut self, commit_ts: Timestamp, holding: watch::Sender<()>) {
-        let mut lock_spans = self.take_lock_spans();
+        let mut lock_sites = self.take_lock_sites();
         for write in &self.writes {
-            lock_spans.note(&self.client, self.id, self.client.ranges().route(&write.key).node);
+            lock_sites.note(&self.client, self.id, self.client.ranges().route(&write.key).node);
         }
         let (running, deferral) = (&self.client.inner.running, &self.client.inner.deferral);
         let is_deferred = deferral.defers(|| running.has_sibling(self.id));
         let release = async {
-            lock_spans.release_committed(commit_ts, is_deferred).await;
+            lock_sites.release_committed(commit_ts, is_deferred).await;
             drop(holding);
         };
         let urgency = if is_deferred { Urgency::Deferred } else { Urgency::Released };

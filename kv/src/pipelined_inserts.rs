@@ -76,7 +76,7 @@ impl Txn {
         let mut tables: Vec<Bytes> = writes.iter().map(|write| proto::table_prefix(&write.key)).collect();
         tables.dedup();
         let requests = self.requests(writes);
-        requests.iter().for_each(|request| self.lock_spans.note(&self.client, self.id, request.route.node));
+        requests.iter().for_each(|request| self.locks.sites.note(&self.client, self.id, request.route.node));
         let answer = tokio::spawn(carry_out(self.intent_sender(primary), requests));
         let earlier = self.pipelined.replace(PipelinedInsert { tables, unknown: Vec::new(), answer });
         assert!(earlier.is_none(), "one pipelined insert at a time is under way");

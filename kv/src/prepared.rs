@@ -16,18 +16,16 @@ use proto::{
 };
 
 use crate::{
-    Attempts, Client, Error, Result, Txn,
-    client::{Routed, unexpected},
+    Client, Error, Result, Txn,
+    client::unexpected,
+    locks::proof::Claims,
     one_phase::unknown_outcome,
-    reads::{group_by_route, point_span},
     resolver::resolve_spans,
     two_phase::{TwoPhase, record_abort},
 };
 
 /// The expiry of a record that waits for whoever ends its transaction.
 const NEVER_MS: u64 = u64::MAX;
-/// Locks in one request.
-const LOCKS_MAX: usize = 4096;
 /// Timestamps tried for a commit that readers keep passing by.
 const DECIDE_ATTEMPTS_MAX: u32 = 64;
 
@@ -54,8 +52,6 @@ impl Txn {
     #[boxed::future]
     pub async fn prepare(mut self, place: Bytes) -> Result<Preparation> {
         self.finished = true;
-        // These cannot outlive their leader, so a prepared transaction does without them from the start.
-        self.release_objects_since(0).await;
         if let Err(error) = self.write_everything(place).await {
             self.undo().await;
             return Err(error);
@@ -66,7 +62,7 @@ impl Txn {
         let written = samples.into_iter().map(|key| kv::LockedKey { key, ..kv::LockedKey::default() });
         let mut locks: Vec<kv::LockedKey> = task.locked.iter().cloned().chain(written).collect();
         locks.sort_unstable_by(|a, b| a.key.cmp(&b.key));
-        let spans = task.intent_spans().into_iter().chain(lock_spans(&task.client, &locks)).collect();
+        let spans = task.intent_spans().into_iter().chain(Claims { locks: &locks, ..task.claims() }.spans()).collect();
         let prepared = PreparedTxn { txn: task.id.0, primary: task.primary.clone(), spans };
         let preparation = Preparation { task, prepared };
         match preparation.secure(locks).await {
@@ -87,18 +83,9 @@ impl Txn {
         if !self.has_writes() {
             self.delete_guarded(place);
         }
-        self.flush_buffer().await
+        self.flush_buffer().await?;
+        self.detach_objects().await
     }
-}
-
-/// Spans around locked keys, which are in order: one for each shard.
-fn lock_spans(client: &Client, locks: &[kv::LockedKey]) -> Vec<kv::Span> {
-    let groups = group_by_route(client, locks.iter().map(|locked| &locked.key).enumerate());
-    let around = |positions: Vec<usize>| {
-        let (first, last) = (*positions.first()?, *positions.last()?);
-        Some(kv::Span { start: locks[first].key.clone(), end: point_span(&locks[last].key).end })
-    };
-    groups.into_iter().filter_map(|(_, positions)| around(positions)).collect()
 }
 
 impl Preparation {
@@ -111,27 +98,7 @@ impl Preparation {
     async fn secure(&self, locks: Vec<kv::LockedKey>) -> Result<()> {
         let task = &self.task;
         task.validate(task.client.timestamp().await?).await?;
-        let mut left: Vec<usize> = (0..locks.len()).collect();
-        let mut attempts = Attempts::default();
-        while !left.is_empty() {
-            let groups = group_by_route(&task.client, left.drain(..).map(|at| (at, &locks[at].key)));
-            let mut stale = None;
-            for (route, positions) in &groups {
-                for chunk in positions.chunks(LOCKS_MAX) {
-                    let locked = chunk.iter().map(|at| locks[*at].clone()).collect();
-                    let keep = request::Body::KeepLocks(kv::KeepLocks { primary: task.primary.clone(), locked });
-                    let answer = task.client.send_guarded(route, task.id, task.guards.clone(), keep).await?;
-                    if let Routed::Stale(reason) = answer {
-                        left.extend(chunk);
-                        stale = Some(reason);
-                    }
-                }
-            }
-            if let Some(reason) = stale {
-                task.client.reroute(&mut attempts, reason).await?;
-            }
-        }
-        Ok(())
+        Claims { locks: &locks, ..task.claims() }.store(&task.primary, &task.guards).await
     }
 
     /// Has the transaction wait for its end.
@@ -156,11 +123,11 @@ impl Preparation {
     /// Rolls the transaction back. Answers whether that is sure.
     #[boxed::future]
     pub async fn give_up(self) -> bool {
-        let Self { task: TwoPhase { client, id, primary, lock_spans, .. }, prepared } = self;
+        let Self { task: TwoPhase { client, id, primary, lock_sites, .. }, prepared } = self;
         let decided = record_abort(&client, id, &primary, prepared.spans.clone()).await;
         if let Some(outcome) = decided {
             resolve_spans(&client, id, outcome, prepared.spans, &primary).await;
-            lock_spans.release().await;
+            lock_sites.release().await;
         }
         decided == Some(None)
     }

@@ -75,10 +75,10 @@ impl Txn {
         if let Some(own) = self.buffer.get(key) {
             return Ok(own.clone().map(|own| (own, Timestamp::ZERO)));
         }
-        let version = match self.prefetched.confirmed(key) {
+        let version = match self.locks.prefetched.confirmed(key) {
             Some(version) => version.clone(),
             None => {
-                self.prefetched.forget(key);
+                self.locks.prefetched.forget(key);
                 self.client.newest_version(key, self.read_id()).await?
             }
         };

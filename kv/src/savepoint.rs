@@ -20,7 +20,7 @@ impl Txn {
     /// Opens a savepoint.
     pub fn savepoint(&mut self) -> Savepoint {
         self.drop_needless_log();
-        Savepoint { writes: self.buffer.savepoint(), locks: self.lock_log.len(), objects: self.objects.mark() }
+        Savepoint { writes: self.buffer.savepoint(), locks: self.locks.log.len(), objects: self.locks.objects.mark() }
     }
 
     /// Undoes the writes since a savepoint, which stays open. Their locks [stay](Self::release_locks_since).
@@ -33,7 +33,7 @@ impl Txn {
     /// `stays` is true remain locked, and so do their tables.
     pub async fn release_locks_since(&mut self, savepoint: Savepoint, stays: impl Fn(&Bytes) -> bool) {
         Prefetch::of(self).end().await;
-        let prior = self.lock_log.split_off(savepoint.locks).without(stays);
+        let prior = self.locks.log.split_off(savepoint.locks).without(stays);
         self.restore_locks(prior).await;
         self.release_objects_since(savepoint.objects).await;
     }
@@ -56,7 +56,7 @@ impl Txn {
 
     fn drop_needless_log(&mut self) {
         if !self.buffer.has_savepoints() {
-            self.lock_log = PriorLocks::default();
+            self.locks.log = PriorLocks::default();
         }
     }
 }

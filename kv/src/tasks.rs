@@ -170,7 +170,7 @@ impl<Tag: Send + 'static> Tasks<Tag> {
             return;
         }
         for span in spans {
-            txn.exclusive_locks.note_load(&span.start, &span.start);
+            txn.locks.exclusive.note_load(&span.start, &span.start);
             txn.guard(&span.start, proto::TableMode::Writing);
         }
         txn.observe_load(self.loaded_at);

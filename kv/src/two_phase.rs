@@ -2,10 +2,10 @@
 //!
 //! # Order
 //! 1. Prepare on every written shard, in parallel: intents in the log, and a lower bound for the commit timestamp. Beside that,
-//!    fences at every shard of a locked table.
+//!    fences at every shard of a locked table, and the locks on keys that are not written are stored.
 //! 2. The commit timestamp: the highest answer. With earlier intents, or once readers have passed by, also above every timestamp
 //!    handed out so far.
-//! 3. Validate what was locked and not written, and for SERIALIZABLE every read span. Only now, when all writes are in place,
+//! 3. Validate locked tables, and for SERIALIZABLE every read span. Only now, when all writes are in place,
 //!    does a clean answer prove that no writer slipped in between.
 //! 4. The commit record at the primary's shard: the transaction is committed.
 //! 5. Answer; then resolve the intents, the primary's last, and forget the record. A very large transaction answers after that.
@@ -26,10 +26,9 @@ use tokio::sync::{oneshot, watch};
 use crate::{
     Attempts, Client, Error, Result, Route, Txn,
     client::{Routed, unexpected},
-    exclusive_locks::ExclusiveLocks,
     fan_out::join_all,
     intents::{EXPIRY_MS, Flushed, hull, keep_alive},
-    lock_spans::LockSpans,
+    locks::{exclusive::ExclusiveLocks, proof::Claims, sites::LockSites},
     one_phase::unknown_outcome,
     parallel_commit::Staged,
     reads::{group_by_route, point_span},
@@ -119,7 +118,7 @@ pub(crate) struct TwoPhase {
     pub(crate) guards: Vec<kv::Guard>,
     pub(crate) exclusive_locks: ExclusiveLocks,
     pub(crate) flushed: Option<Flushed>,
-    pub(crate) lock_spans: LockSpans,
+    pub(crate) lock_sites: LockSites,
     /// Set if it commits in one round.
     pub(crate) staged: Option<Staged>,
     pub(crate) floor: Option<Floor>,
@@ -131,18 +130,31 @@ impl TwoPhase {
         if self.staged.is_some() {
             return self.run_staged(answer, holding).await;
         }
-        self.run_recorded(answer).await;
-        self.take_lock_spans().release().await;
+        // A late decision may still commit it, so stored locks must stay. The shards free the others once they hear that it has ended.
+        if self.run_recorded(answer).await || self.stored_claims().is_none() {
+            self.take_lock_sites().release().await;
+        }
     }
 
-    /// Locks that were lost with their leaders have been taken again at the next ones.
-    pub(crate) fn take_lock_spans(&mut self) -> LockSpans {
-        let (mut lock_spans, map) = (std::mem::take(&mut self.lock_spans), self.client.ranges());
-        self.locked.iter().for_each(|locked| lock_spans.note(&self.client, self.id, map.route(&locked.key).node));
-        lock_spans
+    /// Its locks on keys that it does not write.
+    pub(crate) fn claims(&self) -> Claims<'_> {
+        Claims { client: &self.client, txn: self.id, locks: &self.locked }
     }
 
-    async fn run_recorded(&self, answer: Outcome) {
+    /// Those, if they are stored by requests of their own.
+    fn stored_claims(&self) -> Option<Claims<'_>> {
+        Some(self.claims()).filter(|claims| self.staged.is_none() && !claims.are_safe())
+    }
+
+    /// Stored locks may have come to other leaders since they were granted.
+    pub(crate) fn take_lock_sites(&mut self) -> LockSites {
+        let (mut lock_sites, map) = (std::mem::take(&mut self.lock_sites), self.client.ranges());
+        self.locked.iter().for_each(|locked| lock_sites.note(&self.client, self.id, map.route(&locked.key).node));
+        lock_sites
+    }
+
+    /// Answers whether the outcome is known.
+    async fn run_recorded(&self, answer: Outcome) -> bool {
         let mut sent = false;
         // Validating a locked table may take longer than the lease.
         let decided = tokio::select! {
@@ -165,9 +177,10 @@ impl TwoPhase {
             if is_late {
                 resolving.await;
             }
-            return;
+            return true;
         }
         answer.send(result);
+        let is_known = outcome.is_some();
         if outcome == Some(None) && !is_open {
             // Only what the record says counts. Without its answer the intents are left to whoever meets them.
             outcome = self.record_abort().await;
@@ -175,6 +188,7 @@ impl TwoPhase {
         if let Some(outcome) = outcome {
             self.resolve(outcome, Urgency::Locked).await;
         }
+        is_known
     }
 
     /// How long the answer to a commit waits for the resolution of its intents. One that alters a table never does, since
@@ -187,8 +201,13 @@ impl TwoPhase {
 
     /// `sent` tells whether an attempt may have been carried out that had no answer.
     async fn decide(&self, sent: &mut bool) -> Result<Timestamp> {
-        let (prepared, fenced) = tokio::join!(fork(self.prepare()), fork(self.fence_locked_tables()));
-        let prepared = fenced.and(prepared)?.highest;
+        let store = async {
+            let Some(claims) = self.stored_claims() else { return Ok(()) };
+            claims.store(&self.primary, &self.guards).await
+        };
+        let (prepared, fenced, stored) =
+            tokio::join!(fork(self.prepare()), fork(self.fence_locked_tables()), fork(store));
+        let prepared = stored.and(fenced).and(prepared)?.highest;
         pause::task("two-phase commit: after the intents").await;
         for attempt in 0..DECIDE_ATTEMPTS_MAX {
             let commit_ts = match self.client.meta().try_timestamp() {
@@ -348,6 +367,7 @@ impl TwoPhase {
             hull(&self.writes[first..=last])
         });
         let stored = self.staged.iter().flat_map(Staged::keys).map(point_span);
+        let stored = stored.chain(self.stored_claims().into_iter().flat_map(Claims::spans));
         hulls.chain(stored).chain(self.flushed.iter().flat_map(|flushed| flushed.spans.iter().cloned())).collect()
     }
 
@@ -358,8 +378,9 @@ impl TwoPhase {
     /// Resolves every intent, the primary's shard last, and forgets the record.
     pub(crate) async fn resolve(&self, outcome: Option<Timestamp>, urgency: Urgency) {
         pause::task("commit: before intents are resolved").await;
-        let spans = if self.flushed.is_none() && self.writes.len() <= RESOLVE_KEYS_MAX {
-            self.distinct_keys().iter().map(point_span).collect()
+        let stored = self.stored_claims().map_or(&[][..], |claims| claims.locks);
+        let spans = if self.flushed.is_none() && self.writes.len().max(stored.len()) <= RESOLVE_KEYS_MAX {
+            self.distinct_keys().iter().chain(stored.iter().map(|locked| &locked.key)).map(point_span).collect()
         } else {
             self.intent_spans()
         };

@@ -5,26 +5,20 @@ use std::{
     sync::{Arc, atomic::AtomicU64},
 };
 
-use ahash::AHashMap;
 use bytes::Bytes;
 use proto::{CatalogVersion, TableMode, Timestamp, TxnId, kv, table_id};
 use tokio::time::Instant;
 
 use crate::{
-    Client, Error, PriorLocks, Result, SnapshotPin,
+    Client, Error, Result, SnapshotPin,
     as_of::ReadAt,
     buffer::WriteBuffer,
-    exclusive_locks::ExclusiveLocks,
     intents::{FLUSH_BYTES, Flushed},
     journal::JournalState,
-    lock_spans::LockSpans,
-    locks::Grant,
-    object_locks::ObjectLocks,
+    locks::Locks,
     pipelined_inserts::PipelinedInsert,
-    prefetch::Prefetched,
     reads::{ReadSet, point_span},
     regions::{ReadScope, local_snapshot},
-    table_locks::TableLocks,
 };
 
 /// Isolation levels, with PostgreSQL's meaning.
@@ -79,12 +73,9 @@ pub struct Txn {
     /// The last answer of [`Self::next_step`].
     steps: u64,
     pub(crate) journal: JournalState,
-    pub(crate) locks: AHashMap<Bytes, Grant>,
-    pub(crate) prefetched: Prefetched,
-    /// What was locked how before each request since the oldest open savepoint.
-    pub(crate) lock_log: PriorLocks,
-    pub(crate) objects: ObjectLocks,
-    pub(crate) lock_spans: LockSpans,
+    pub(crate) locks: Locks,
+    /// That of the node's lease when the transaction first relied on it.
+    pub(crate) lease_epoch: Option<u64>,
     pub(crate) reads: ReadSet,
     pub(crate) flushed: Option<Flushed>,
     /// Buffer size from which writes are flushed.
@@ -97,9 +88,6 @@ pub struct Txn {
     pub(crate) fences: Vec<kv::Fence>,
     /// Catalog versions known when tables were first locked.
     pub(crate) guards: Vec<kv::Guard>,
-    pub(crate) tables: TableLocks,
-    /// Spans of tables that others are kept from.
-    pub(crate) exclusive_locks: ExclusiveLocks,
     /// The id of another transaction of the session, which stands still while this one waits.
     pub(crate) beside: Arc<AtomicU64>,
     /// Set by commit and rollback.
@@ -122,11 +110,8 @@ impl Txn {
             generated: None,
             steps: 0,
             journal: JournalState::default(),
-            locks: AHashMap::new(),
-            prefetched: Prefetched::default(),
-            lock_log: PriorLocks::default(),
-            objects: ObjectLocks::default(),
-            lock_spans: LockSpans::default(),
+            locks: Locks::default(),
+            lease_epoch: None,
             reads: ReadSet::default(),
             flushed: None,
             flush_bytes: FLUSH_BYTES,
@@ -135,8 +120,6 @@ impl Txn {
             split: None,
             fences: Vec::new(),
             guards: Vec::new(),
-            tables: TableLocks::default(),
-            exclusive_locks: ExclusiveLocks::default(),
             beside: Arc::default(),
             finished: false,
         }
@@ -185,7 +168,14 @@ impl Txn {
 
     /// Whether it has taken a snapshot, lock or write, after which its isolation level is fixed.
     pub fn has_started(&self) -> bool {
-        self.snapshot.is_some() || !self.locks.is_empty() || self.has_writes()
+        self.snapshot.is_some() || !self.locks.rows.is_empty() || self.has_writes()
+    }
+
+    /// Fails if others may have passed its fast-path locks or removed its intents, as they do once the node's lease has ended. What it
+    /// has read before this is what it would have read without that.
+    pub async fn check_lease(&self) -> Result<()> {
+        let Some(epoch) = self.lease_epoch else { return Ok(()) };
+        self.client.check_epoch(epoch).await
     }
 
     /// Begins a statement: READ COMMITTED forgets the last statement's snapshot.
@@ -198,7 +188,7 @@ impl Txn {
     /// Whether a statement that reads one key may see its [newest version](Self::get_latest): every statement has a snapshot of
     /// its own, and the running one has none yet. What is read under a table lock must raise the timestamp cache, which takes one.
     pub fn sees_newest(&self) -> bool {
-        self.options.isolation == Isolation::ReadCommitted && self.snapshot.is_none() && self.exclusive_locks.is_empty()
+        self.options.isolation == Isolation::ReadCommitted && self.snapshot.is_none() && self.locks.exclusive.is_empty()
     }
 
     /// Promises that the statement which has just begun reads nothing else at its snapshot, so that this may be a
@@ -218,7 +208,7 @@ impl Txn {
 
     /// The commit lands above it.
     pub(crate) async fn local_snapshot(&mut self, spans: &[kv::Span]) -> Result<Option<Timestamp>> {
-        let spans = if self.exclusive_locks.is_empty() { spans } else { &[] };
+        let spans = if self.locks.exclusive.is_empty() { spans } else { &[] };
         let Some(snapshot) = local_snapshot(&self.client, spans).await? else { return Ok(None) };
         self.observed = self.observed.max(snapshot);
         Ok(Some(snapshot))
@@ -381,7 +371,7 @@ impl Txn {
     /// Asks that writers that heard of no catalog as new as this be refused at the tables that this transaction keeps
     /// others from: their lock may have been lost with its leader, and the table looks otherwise now.
     pub fn fence_locked_tables(&mut self, version: CatalogVersion) {
-        let tables: BTreeSet<u32> = self.exclusive_locks.spans().filter_map(|span| table_id(&span.start)).collect();
+        let tables: BTreeSet<u32> = self.locks.exclusive.spans().filter_map(|span| table_id(&span.start)).collect();
         self.fences = tables.into_iter().map(|table| kv::Fence { table, version: version.0 }).collect();
         // Its own fences are no news to it.
         let fences = &self.fences;
@@ -391,7 +381,7 @@ impl Txn {
     /// Notes a lock on a key's table, and which catalog was known when the first one of its kind was granted.
     pub(crate) fn guard(&mut self, key: &[u8], mode: TableMode) {
         let Some(table) = table_id(key) else { return };
-        self.tables.add(key, mode);
+        self.locks.tables.add(key, mode);
         let only_locks = mode == TableMode::Locking;
         if !self.guards.iter().any(|guard| guard.table == table && (only_locks || !guard.only_locks)) {
             self.guards.push(kv::Guard { table, version: self.client.catalog_version().0, only_locks });
@@ -406,7 +396,7 @@ impl Txn {
 
     /// Storage ids of the tables of which it has locked or written something.
     pub fn locked_tables(&self) -> impl Iterator<Item = u32> + '_ {
-        self.tables.tables()
+        self.locks.tables.tables()
     }
 
     /// A statement begins that may have to be [undone](Self::undo_statement). Unlike a savepoint this keeps nothing in memory

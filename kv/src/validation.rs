@@ -1,8 +1,6 @@
 //! What a commit of several shards checks once all its intents stand.
 //!
-//! Locks live in the memory of leaders. One that was lost may have let somebody in who changed what the transaction's writes
-//! rest on: the parent of a new row, a row locked by SELECT FOR UPDATE. From when the intents stand, whoever comes in meets
-//! them; what is unchanged then stays so until the commit.
+//! From then on, whoever comes in meets them; what is unchanged then stays so until the commit.
 
 use proto::{
     Timestamp,
@@ -10,7 +8,7 @@ use proto::{
 };
 
 use crate::{
-    Attempts, Client, Error, Result, Route, client::Routed, exclusive_locks::rows_within, fan_out::join_all,
+    Attempts, Client, Error, Result, Route, client::Routed, fan_out::join_all, locks::exclusive::rows_within,
     two_phase::TwoPhase,
 };
 
@@ -24,8 +22,6 @@ enum Check {
     Read(kv::Span),
     /// Everybody else is kept from the table, and nobody has written a row of it after this grant.
     TableLock(kv::Span, Option<Timestamp>),
-    /// The key has not changed since it was locked.
-    Locked(kv::LockedKey),
 }
 
 impl Check {
@@ -37,7 +33,6 @@ impl Check {
             Self::TableLock(span, at) => {
                 map.routes(&span).into_iter().map(|(route, part)| (route, Self::TableLock(part, at))).collect()
             }
-            Self::Locked(locked) => vec![(map.route(&locked.key).clone(), Self::Locked(locked))],
         }
     }
 
@@ -45,29 +40,17 @@ impl Check {
     fn granted_at(&self) -> Option<Timestamp> {
         match self {
             Self::TableLock(_, at) => *at,
-            Self::Read(_) | Self::Locked(_) => None,
+            Self::Read(_) => None,
         }
     }
 }
 
-/// Whether none of these locks can be lost: they are in this process, and nobody else could lead.
-pub(crate) fn are_safe(client: &Client, locked: &[kv::LockedKey]) -> bool {
-    let map = client.ranges();
-    locked
-        .iter()
-        .map(|locked| map.route(&locked.key))
-        .all(|route| client.is_near(route.node) && route.replicas.len() == 1)
-}
-
 impl TwoPhase {
-    /// Checks what was read and locked, and that tables that others are kept from still are.
+    /// Checks what was read, and that tables that others are kept from still are.
     pub(crate) async fn validate(&self, commit_ts: Timestamp) -> Result<()> {
         let reads = self.read_spans.iter().cloned().map(Check::Read);
         let tables = self.exclusive_locks.to_validate().map(|(span, at)| Check::TableLock(span, at));
         let mut left: Vec<Check> = reads.chain(tables).collect();
-        if !are_safe(&self.client, &self.locked) {
-            left.extend(self.locked.iter().cloned().map(Check::Locked));
-        }
         let mut attempts = Attempts::default();
         while !left.is_empty() {
             let requests = by_shard(&self.client, std::mem::take(&mut left));
@@ -79,9 +62,7 @@ impl TwoPhase {
             for (answer, (_, checks)) in join_all(sending).await.into_iter().zip(&requests) {
                 let granted_at = checks[0].granted_at();
                 let answer = answer.map_err(|error| match error {
-                    Error::Conflict { .. } | Error::ReadWriteConflict { .. } if granted_at.is_some() => {
-                        Error::TableLockLost
-                    }
+                    Error::Conflict { .. } | Error::ReadWriteConflict { .. } if granted_at.is_some() => Error::LockLost,
                     error => error,
                 })?;
                 granted_at.map_or(Ok(()), |at| self.client.check_snapshot(at.0))?;
@@ -107,7 +88,6 @@ impl TwoPhase {
                     validate.locked_tables.push(proto::table_prefix(&span.start));
                     validate.spans.extend(rows_within(span).filter(|_| at.is_some()));
                 }
-                Check::Locked(locked) => validate.locked.push(locked.clone()),
             }
         }
         validate

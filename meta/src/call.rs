@@ -5,9 +5,9 @@ use std::{collections::BTreeMap, time::Duration};
 use proto::{
     ClusterVersion, Timestamp,
     meta::{
-        Answer, Call, Empty, Event, Events, HeartbeatAnswer, Job, Jobs, Joined, Node, NodeHeartbeat, NodeReport,
-        NodeState, Nodes, NotLeader, Ranges, ReadRanges, Refused, ReportSafePoint, Setting, Settings, TakeTimestamps,
-        Timestamps, answer::Body, call, command,
+        Answer, Call, Empty, Event, Events, HeartbeatAnswer, Job, Jobs, Joined, LeaseHolders, Node, NodeHeartbeat,
+        NodeReport, NodeState, Nodes, NotLeader, Ranges, ReadRanges, Refused, ReportSafePoint, Setting, Settings,
+        TakeTimestamps, Timestamps, answer::Body, call, command,
     },
 };
 use tokio::time::{Instant, timeout_at};
@@ -45,6 +45,14 @@ impl Meta {
         if !matches!(body, call::Body::Ranges(ReadRanges { any_member: true, .. })) {
             self.check_leads()?;
         }
+        let sender = match &body {
+            call::Body::Heartbeat(heartbeat) => heartbeat.node.as_ref().map(|node| node.id),
+            call::Body::RenewLease(node) => Some(*node),
+            _ => None,
+        };
+        if let Some(sender) = sender.filter(|sender| call.clock_ms != 0 && self.members().contains(sender)) {
+            self.inner.registry.lock().clocks.note(sender, call.clock_ms, self.inner.clock.uptime_ms());
+        }
         let done = |_: u64| Body::Done(Empty {});
         match body {
             call::Body::Timestamps(take) => self.take_timestamps(take).await,
@@ -79,6 +87,10 @@ impl Meta {
             call::Body::ClaimVolume(claim) => Box::pin(self.claim_volume(claim)).await.map(Body::Claimed),
             call::Body::Damage(damage) => Ok(self.note_damage(damage).await?.map_or(done(0), Body::Successor)),
             call::Body::PutEvent(job) => Box::pin(self.put_event(job)).await.map(done),
+            call::Body::RenewLease(node) => self.grant_lease(node).map(Body::Lease),
+            call::Body::LeaseHolders(silent) => {
+                Ok(Body::LeaseHolders(LeaseHolders { holders: Box::pin(self.lease_holders(silent.holders)).await? }))
+            }
         }
     }
 
@@ -90,7 +102,7 @@ impl Meta {
     /// Records what has happened outside placement.
     pub(crate) async fn put_event(&self, job: Job) -> Result<u64, Error> {
         self.check_storage_options()?;
-        let at_ms = self.inner.clock.now_ms();
+        let at_ms = self.inner.pace.now_ms();
         let since_ms = if job.since_ms == 0 { at_ms } else { job.since_ms };
         let event = Event { id: 0, at_ms, job: Some(Job { since_ms, ..job }) };
         self.propose(command::Body::PutEvents(Events { events: vec![event] })).await
@@ -159,13 +171,17 @@ impl Meta {
             if node.shared.is_none_or(|said| said.epoch != shared.epoch) {
                 return Err(Error::Refused(format!("node {} is the primary of volume {id} by now", shared.primary)));
             }
-        } else if (Node { state: known.state, ..node.clone() }) != known {
+        } else if (Node { state: known.state, ended_leases: known.ended_leases, ..node.clone() }) != known {
             self.put_node(node).await?;
         }
         let now_ms = self.inner.clock.uptime_ms();
         let want_leads = self.inner.registry.lock().heartbeat(id, heartbeat, now_ms);
         let join_token = self.advance_upgrade(now_ms).await?;
         let meta_members = self.members();
+        let lease = match self.grant_lease(id) {
+            Err(Error::Refused(_)) => None,
+            lease => Some(lease?),
+        };
         Ok(self.inner.shared.read(|state| HeartbeatAnswer {
             ranges_version: state.ranges.version(),
             nodes_version: state[Counter::NodesVersion],
@@ -178,6 +194,7 @@ impl Meta {
             join_token,
             shard_max_bytes: max_bytes(state).unwrap_or(0),
             shard_move_rate: move_rate(state),
+            lease,
         }))
     }
 

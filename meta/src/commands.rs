@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use proto::meta::{
-    Bootstrap, Command, Event, Node, NodeState, POLICY_SETTINGS, PutReplication, RangeDescriptor, SetNodeState,
-    Setting, command,
+    Bootstrap, Command, Event, LeaseHolder, Node, NodeState, POLICY_SETTINGS, PutReplication, RangeDescriptor,
+    SetNodeState, Setting, command,
 };
 
 use crate::{
     damage,
+    leases::holder,
     placement::{
         Policy,
         factor::{REPLICATION_FACTOR, cluster_factor, parse},
@@ -32,6 +33,10 @@ pub(crate) fn change(state: &mut State, index: u64, command: Command) -> Result<
     let Some(body) = command.body else { return Err("an unknown command".to_owned()) };
     match body {
         command::Body::ExtendWindow(window) => raise(state, Counter::Window, window),
+        command::Body::ReleaseWindow(window) => {
+            state[Counter::Window] = state[Counter::Window].min(window);
+            Ok(0)
+        }
         command::Body::RaiseSafePoint(ts) => raise(state, Counter::SafePoint, ts),
         command::Body::BumpCatalog(_) => take(state, Counter::CatalogVersion, 1).map(|before| before + 1),
         command::Body::AllocateShards(count) => take(state, Counter::NextShard, count),
@@ -53,6 +58,7 @@ pub(crate) fn change(state: &mut State, index: u64, command: Command) -> Result<
         command::Body::PutNode(node) => put_node(state, index, node),
         command::Body::Join(node) => join(state, index, node),
         command::Body::SetNodeState(set) => set_node_state(state, index, set),
+        command::Body::EndLease(holder) => Ok(end_lease(state, holder)),
         command::Body::PutSharedVolume(volume) => shared_volumes::put(state, index, volume),
         command::Body::ReplaceVolume(replace) => damage::replace(state, index, &replace),
         command::Body::Bootstrap(bootstrap) => begin(state, index, bootstrap),
@@ -170,13 +176,21 @@ fn put_node(state: &mut State, index: u64, mut node: Node) -> Result<u64, String
         if !known.store.is_empty() && known.store != node.store {
             return Err(format!("node {} is another one, with another data directory", node.id));
         }
-        node.state = known.state;
+        (node.state, node.ended_leases) = (known.state, known.ended_leases);
         if *known == node {
             return Ok(0);
         }
     }
     insert_node(state, index, node);
     Ok(0)
+}
+
+/// Leaves the version of the nodes as it is: they learn their epochs with their leases.
+fn end_lease(state: &mut State, ended: LeaseHolder) -> u64 {
+    if let Some(node) = Arc::make_mut(&mut state.nodes).get_mut(&ended.node).filter(|node| holder(node) == ended) {
+        node.ended_leases += 1;
+    }
+    0
 }
 
 fn join(state: &mut State, index: u64, mut node: Node) -> Result<u64, String> {

@@ -23,19 +23,23 @@ use crate::{
     registry::Registry,
     replicated::Replicated,
     state::Counter,
+    time::ClusterTime,
     timestamps::{Serving, WindowSignals, keep_window},
 };
 
 /// The group's id in the shared log.
 pub const GROUP: GroupId = GroupId(0);
 
-/// The only clock that timestamps follow.
+/// A node's clocks, from which the cluster's time is reckoned.
 pub trait Clock: Send + Sync {
     /// Milliseconds since the Unix epoch. May be set back.
     fn now_ms(&self) -> u64;
 
     /// Milliseconds since some moment. Never goes back.
     fn uptime_ms(&self) -> u64;
+
+    /// Hears what the cluster's time is now, before the node gets a lease.
+    fn note_cluster_time(&self, _now_ms: u64) {}
 }
 
 /// Why the meta group did not answer.
@@ -93,6 +97,7 @@ pub(crate) struct Inner {
     pub(crate) group: Arc<dyn Replicated>,
     pub(crate) shared: Arc<Shared>,
     pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) time: Arc<ClusterTime>,
     pub(crate) oracle: Oracle,
     pub(crate) oracle_load: OracleLoad,
     pub(crate) pace: Pace,
@@ -141,8 +146,7 @@ impl Meta {
             let mut leadership = meta.inner.group.leadership();
             // Ends otherwise only with the group, whose failure the next call answers.
             drop(leadership.wait_for(|leadership| leadership.ready).await);
-            meta.follow_leadership();
-            meta.extend_window().await?;
+            meta.serve().await?;
         }
         Ok(meta)
     }
@@ -179,12 +183,14 @@ impl Meta {
 
     fn over(group: Arc<dyn Replicated>, shared: Arc<Shared>, clock: Arc<dyn Clock>) -> Self {
         let oracle = Oracle::new(Timestamp(shared.read(|state| state[Counter::Window])));
-        let pace = Pace::new(Arc::clone(&clock), oracle.last());
+        let time = Arc::new(ClusterTime::new(Arc::clone(&clock)));
+        let pace = Pace::new(Arc::clone(&time));
         let (oracle_load, serving, signals, registry, jobs, orders) = Default::default();
         let inner = Arc::new(Inner {
             group,
             shared,
             clock,
+            time,
             oracle,
             oracle_load,
             pace,

@@ -11,6 +11,7 @@ mod commands;
 mod damage;
 pub mod deadlock;
 mod group;
+mod leases;
 mod loads;
 mod machine;
 pub mod oracle;
@@ -25,6 +26,7 @@ pub mod salvage;
 mod shared_volumes;
 mod state;
 mod survey;
+mod time;
 mod timestamps;
 mod upgrade;
 

@@ -108,7 +108,7 @@ impl StateMachine for Machine {
             let command = command.map_err(|error| Fatal::damaged(format!("a meta command is damaged: {error}")))?;
             outcomes.push(encode_outcome(&change(&mut new, committed.index, command)));
         }
-        assert!(new.follows(&old), "no timestamp, identifier or catalog version is given out twice");
+        assert!(new.follows(&old), "no identifier or catalog version is given out twice");
         self.replace(&old, new, position)?;
         Ok(outcomes)
     }

@@ -14,9 +14,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use proto::Timestamp;
 
-/// How far ahead of the clock the window reaches. Long enough to bridge slow syncs, short enough that a restart, which
-/// starts at the window's end, does not run far ahead of the clock.
-pub const WINDOW_MS: u64 = 4000;
+/// How far ahead of the clock the window reaches. Long enough to bridge slow syncs, and no longer than an election takes: whoever
+/// begins to lead waits for its end.
+pub const WINDOW_MS: u64 = 1500;
 /// Most timestamps taken at once; a fraction of a millisecond's, so that any new window has room for them.
 pub const COUNT_MAX: u64 = 1 << 16;
 
@@ -64,7 +64,8 @@ impl Oracle {
         let first = least_after(before).max(floor);
         assert!(first > before && first + count <= window, "timestamps ascend, and lie below the window's end");
         debug_assert!(first.is_multiple_of(STRIDE), "nothing is handed out in a gap");
-        Some(Timestamp(first))
+        // It may have been released meanwhile.
+        (first + count <= self.window.load(Ordering::SeqCst)).then_some(Timestamp(first))
     }
 
     /// The last timestamp handed out.
@@ -75,7 +76,7 @@ impl Oracle {
     /// Begins to lead: goes on at the end of the window that was replicated last, by whomever.
     pub fn begin(&self, window: Timestamp) {
         self.last.fetch_max(window.0, Ordering::SeqCst);
-        self.window.fetch_max(window.0, Ordering::SeqCst);
+        self.window.store(window.0, Ordering::SeqCst);
     }
 
     /// Takes over a window that was replicated.

@@ -7,7 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proto::meta::{NodeHeartbeat, NodeState, NodeStatistics};
 
-use crate::{damage::Reports, deadlock::Detector, loads::Loads, state::State, upgrade::Binaries};
+use crate::{
+    damage::Reports, deadlock::Detector, leases::Leases, loads::Loads, state::State, time::Readings, upgrade::Binaries,
+};
 
 /// How often nodes send heartbeats.
 pub const HEARTBEAT_MS: u64 = 1000;
@@ -43,12 +45,14 @@ pub(crate) struct Registry {
     pub(crate) detector: Detector,
     pub(crate) binaries: Binaries,
     pub(crate) loads: Loads,
+    pub(crate) leases: Leases,
+    pub(crate) clocks: Readings,
 }
 
 impl Registry {
     /// The memory of a leader that begins now.
     pub(crate) fn new(term: u64, now_ms: u64) -> Self {
-        Self { since_ms: now_ms, detector: Detector::new(term), ..Self::default() }
+        Self { since_ms: now_ms, detector: Detector::new(term), leases: Leases::new(now_ms), ..Self::default() }
     }
 
     fn heard(&mut self, node: u64, now_ms: u64) -> &mut Heard {

@@ -130,10 +130,10 @@ impl State {
         self.volumes_of(node).map(Node::state).min()
     }
 
-    /// Whether no counter that gives something out is behind that of an earlier state of the cluster.
+    /// Whether no counter that gives something out is behind that of an earlier state of the cluster. The window may be released.
     pub(crate) fn follows(&self, earlier: &Self) -> bool {
-        use Counter::{CatalogVersion, NextNode, NextObjectId, NextShard, SafePoint, Window};
-        let counters = [Window, NextShard, NextObjectId, NextNode, CatalogVersion, SafePoint];
+        use Counter::{CatalogVersion, NextNode, NextObjectId, NextShard, SafePoint};
+        let counters = [NextShard, NextObjectId, NextNode, CatalogVersion, SafePoint];
         earlier.cluster_id.is_empty() || counters.into_iter().all(|counter| self[counter] >= earlier[counter])
     }
 

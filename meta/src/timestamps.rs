@@ -5,6 +5,10 @@
 //! finds then. Every window of a former leader is in there, because a leader uses a window only once it is applied. So the
 //! new leader's timestamps lie above the old one's.
 //!
+//! # Why no timestamp lies ahead of the time
+//! A new leader waits until the window has passed. One that gives up the lead releases the rest of it, so that nobody has to wait.
+//!
+//! # A deposed leader
 //! The old leader might still hand out low ones. After it has taken a timestamp it therefore looks at its lease: still held
 //! in the term it serves in, no other leader has begun before that look, so the timestamp is the newest at that moment.
 
@@ -16,19 +20,32 @@ use std::{
     time::Duration,
 };
 
-use proto::{Timestamp, meta::command};
+use proto::{
+    ClusterVersion, Timestamp,
+    meta::{CLOCK_TOLERANCE_MS, command},
+};
 use tokio::sync::Notify;
 
-use crate::{Error, Meta, group::Inner, oracle::WINDOW_MS, registry::Registry, state::Counter};
+use crate::{
+    Error, Meta,
+    group::Inner,
+    oracle::WINDOW_MS,
+    registry::Registry,
+    state::{Counter, State},
+};
 
 /// How often a leader looks at the oracle's window.
-pub(crate) const WINDOW_CHECK: Duration = Duration::from_millis(WINDOW_MS / 8);
+pub(crate) const WINDOW_CHECK: Duration = Duration::from_millis(WINDOW_MS / 6);
+/// The longest wait for a window to pass. One that ends later was reserved before the clocks were set back.
+const WINDOW_WAIT_MAX_MS: u64 = WINDOW_MS + CLOCK_TOLERANCE_MS;
 
 /// Wakes those who wait for a longer window, and the task that extends it.
 #[derive(Debug, Default)]
 pub(crate) struct WindowSignals {
     extended: Notify,
     exhausted: Notify,
+    /// Held by whoever changes the window, or whether this member serves.
+    changing: tokio::sync::Mutex<()>,
 }
 
 /// The term this member hands out timestamps in; none while it does not.
@@ -56,7 +73,7 @@ impl Meta {
         let inner = &self.inner;
         let serving = inner.serving.term()?;
         let first = inner.oracle.take(inner.pace.now_ms(), count, above)?;
-        (inner.group.lease() == Some(serving)).then_some(first)
+        (inner.group.lease() == Some(serving) && inner.serving.term().is_some()).then_some(first)
     }
 
     /// A timestamp above every one handed out before.
@@ -97,27 +114,52 @@ impl Meta {
         })
     }
 
-    /// Begins or ends to serve, as leadership has it.
-    pub(crate) fn follow_leadership(&self) {
+    /// Follows leadership, and keeps the window long enough while this member leads.
+    pub(crate) async fn serve(&self) -> Result<(), Error> {
+        let _changing = self.inner.signals.changing.lock().await;
+        self.follow_leadership().await;
+        if self.inner.serving.term().is_some() { self.extend_window().await } else { Ok(()) }
+    }
+
+    async fn follow_leadership(&self) {
         let inner = &self.inner;
-        // Held throughout: whoever starts a member follows as well as the task that keeps the window.
-        let mut registry = inner.registry.lock();
         let leads = inner.leading();
         if leads == inner.serving.term() {
             return;
         }
         inner.serving.set(None);
         let Some(term) = leads else { return };
-        // Everything before the term is applied: no window was ever longer than this one.
-        let window = inner.shared.read(|state| state[Counter::Window]);
-        inner.oracle.begin(Timestamp(window));
-        *registry = Registry::new(term, inner.clock.uptime_ms());
+        // Everything before the term is applied: nothing was handed out beyond this.
+        let window = Timestamp(inner.shared.read(|state| state[Counter::Window]));
+        let ahead_ms = window.millis().saturating_sub(inner.time.now_ms().unwrap_or_else(|| inner.clock.now_ms()));
+        if (1..=WINDOW_WAIT_MAX_MS).contains(&ahead_ms) {
+            tokio::time::sleep(Duration::from_millis(ahead_ms)).await;
+        }
+        inner.oracle.begin(window);
+        *inner.registry.lock() = Registry::new(term, inner.clock.uptime_ms());
         inner.serving.set(Some(term));
     }
 
-    /// Makes the window long enough.
-    pub(crate) async fn extend_window(&self) -> Result<(), Error> {
+    /// Serves no more while something ends its lead, as a handover or a stop does. If that fails it serves again.
+    pub async fn resign<T>(&self, ending: impl Future<Output = T>) -> T {
         let inner = &self.inner;
+        // Without a majority an extension does not end.
+        let changing = tokio::time::timeout(WINDOW_CHECK, inner.signals.changing.lock()).await;
+        if changing.is_ok() && self.leads() && inner.shared.read(State::cluster_version) >= ClusterVersion::CLUSTER_TIME
+        {
+            inner.serving.set(None);
+            let release = self.propose(command::Body::ReleaseWindow(inner.oracle.last().next().0));
+            if !matches!(tokio::time::timeout(WINDOW_CHECK, release).await, Ok(Ok(_))) {
+                tracing::debug!("the next leader may have to wait for the window of timestamps to pass");
+            }
+            inner.signals.exhausted.notify_one();
+        }
+        ending.await
+    }
+
+    async fn extend_window(&self) -> Result<(), Error> {
+        let inner = &self.inner;
+        self.agree_on_time();
         inner.pace.follow(inner.oracle.last());
         let Some(window) = inner.oracle.wanted(inner.pace.now_ms()) else { return Ok(()) };
         self.propose(command::Body::ExtendWindow(window.0)).await?;
@@ -138,11 +180,10 @@ pub(crate) async fn keep_window(inner: Weak<Inner>) {
         leadership.borrow_and_update();
         let Some(strong) = inner.upgrade() else { return };
         let meta = Meta { inner: strong };
-        meta.follow_leadership();
-        let leads = meta.inner.serving.term().is_some();
-        if leads && let Err(error) = meta.extend_window().await {
+        if let Err(error) = meta.serve().await {
             tracing::warn!(%error, "could not extend the timestamp window");
         }
+        let leads = meta.inner.leading().is_some();
         drop(meta);
         // Whichever comes first; who does not lead has nothing to do.
         tokio::select! {

@@ -35,6 +35,8 @@ pub mod kv {
 
     /// The [`Conflict::reason`] of a key that was read and has changed since.
     pub const READ_CONFLICT: &str = "read";
+    /// That of a key whose lock was lost.
+    pub const LOCK_LOST: &str = "lost";
 
     impl Request {
         /// Whether it gets no answer from another node.
@@ -99,6 +101,13 @@ pub mod kv {
 pub mod meta {
     #![allow(missing_docs)]
     include!(concat!(env!("OUT_DIR"), "/sharddb.meta.rs"));
+
+    /// For how long a node may use what it caches after it has asked for a [`Lease`]. Two heartbeats fit in, and DDL waits this long for a
+    /// node that has failed.
+    pub const NODE_LEASE_TIME: std::time::Duration = std::time::Duration::from_millis(2500);
+
+    /// A wall clock that differs by more than this from the cluster's time is off, and is not used.
+    pub const CLOCK_TOLERANCE_MS: u64 = 500;
 
     pub const SURVIVAL_GOAL: &str = "survival_goal";
     pub const META_LEADER_IN: &str = "meta_leader_in";

@@ -116,6 +116,19 @@ impl LockedObject {
         Self { class: Self::RELATION, database, id: oid.into() }
     }
 
+    /// The keys of all relations.
+    pub fn relations() -> crate::kv::Span {
+        let start = Bytes::from(
+            [&SYSTEM_STORAGE.to_be_bytes()[..], &OBJECT_LOCKS_INDEX.to_be_bytes(), &[Self::RELATION]].concat(),
+        );
+        crate::kv::Span { end: crate::after_prefix(&start), start }
+    }
+
+    /// Whether these modes on it conflict with a fast-path lock.
+    pub fn is_strong(self, modes: ObjectModes) -> bool {
+        self.class == Self::RELATION && modes.conflicts(ObjectModes::WEAK)
+    }
+
     /// Its key in the lock table.
     pub fn key(self) -> Bytes {
         let mut key = BytesMut::with_capacity(21);

@@ -129,6 +129,12 @@ impl ClusterVersion {
     /// Policies and bodies of routines that record what their names mean. An older node would read them by the present names.
     pub const DEFINITION_NAMES: Self = Self(4);
 
+    /// Leases on what nodes cache, and commits that prove their locks on objects.
+    pub const NODE_LEASES: Self = Self(4);
+
+    /// A time that most of the meta group's clocks agree on, and windows of timestamps that are given back.
+    pub const CLUSTER_TIME: Self = Self(4);
+
     /// The version in a message. A binary from before cluster versions sends none, which reads as 0.
     pub fn from_wire(number: u32) -> Self {
         Self(number).max(Self::OLDEST)

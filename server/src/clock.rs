@@ -39,4 +39,8 @@ impl Clock for SystemClock {
     fn uptime_ms(&self) -> u64 {
         self.started.elapsed().as_millis() as u64
     }
+
+    fn note_cluster_time(&self, now_ms: u64) {
+        access::clock::follow(now_ms);
+    }
 }

@@ -347,6 +347,11 @@ impl Volume {
         self.layers.go_offline().await;
     }
 
+    /// Leaves what is led here to other nodes.
+    pub(crate) async fn hand_over(&self) {
+        self.layers.hand_over().await;
+    }
+
     /// Stops in order: log entries are applied and flushed, so that the next start replays nothing.
     #[boxed::future]
     pub async fn shutdown(&self) {

@@ -228,6 +228,7 @@ impl Volumes {
     /// Stops in order: log entries are applied and flushed, so that the next start replays nothing.
     pub(crate) async fn shutdown(&self) {
         self.integrity.stop();
+        join_all(self.iter().map(Volume::hand_over)).await;
         self.iter().for_each(Volume::end_tasks);
         let server = self.rpc.lock().take();
         if let Some(server) = server {

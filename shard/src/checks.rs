@@ -14,35 +14,45 @@ use crate::{
     mvcc,
     read::inner_span,
     replica::{Failure, Replica, read_failure},
-    serving::At,
 };
 
 /// A key whose lock is checked.
 pub(crate) struct Checked<'a> {
     key: &'a Bytes,
-    /// Commit timestamp of the version that the transaction saw when it was granted the lock.
-    version: u64,
-    /// The tenure in which it was granted.
-    tenure: u64,
-    mode: LockMode,
+    protection: Protection,
+    is_written: bool,
 }
 
-impl Checked<'_> {
-    /// The weakest lock that protects it.
-    fn least(&self) -> LockMode {
-        if self.mode.writes() { LockMode::NoKeyUpdate } else { LockMode::KeyShare }
+/// What keeps others from a key.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Protection {
+    /// Its lock, which was granted in a tenure and on a version.
+    Lock { tenure: u64, version: u64 },
+    /// The lock on another key, as that on a row protects its index entries.
+    Elsewhere,
+    /// Nothing yet. It has the transaction's intent, or must be new.
+    None,
+}
+
+impl Protection {
+    fn of(locked_version: u64, tenure: u64) -> Self {
+        match (locked_version, tenure) {
+            (LOCKED_ELSEWHERE, _) => Self::Elsewhere,
+            (_, 0) => Self::None,
+            (version, tenure) => Self::Lock { tenure, version },
+        }
     }
 }
 
 impl<'a> From<&'a kv::Write> for Checked<'a> {
     fn from(write: &'a kv::Write) -> Self {
-        Self { key: &write.key, version: write.locked_version, tenure: write.tenure, mode: LockMode::Update }
+        Self { key: &write.key, protection: Protection::of(write.locked_version, write.tenure), is_written: true }
     }
 }
 
 impl<'a> From<&'a kv::LockedKey> for Checked<'a> {
     fn from(locked: &'a kv::LockedKey) -> Self {
-        Self { key: &locked.key, version: locked.locked_version, tenure: locked.tenure, mode: LockMode::Share }
+        Self { key: &locked.key, protection: Protection::of(locked.locked_version, locked.tenure), is_written: false }
     }
 }
 
@@ -50,7 +60,7 @@ impl<'a> From<&'a kv::LockedKey> for Checked<'a> {
 #[derive(Default)]
 pub(crate) struct Repairs {
     /// Keys locked only now; the coordinator does not know that there is something to release.
-    pub(crate) relocked: Vec<Bytes>,
+    pub(crate) locked: Vec<Bytes>,
     /// Of committed intents on written keys.
     pub(crate) resolutions: Vec<kv::ResolveCommand>,
 }
@@ -68,60 +78,83 @@ impl Repairs {
 }
 
 impl Replica {
-    /// Every write must still be protected by its lock, and whatever else was locked still be as it was. A lock that may
-    /// have been lost, even if it has been taken again since, is made up for by the version that the transaction saw when it
-    /// was granted first. Nobody else may hold it by now, or get it before the writes can be read: it is taken again.
+    /// Every lock must have been held since it was granted, unless the transaction has something on the key that outlives leaders.
+    /// An unchanged row would not make up for a lost lock: whoever has only locked it meanwhile has left no trace.
     pub(crate) async fn check_locks<'k>(
         &self,
-        at: At,
-        header: &kv::Header,
+        txn: TxnId,
         keys: impl Iterator<Item = Checked<'k>>,
         repairs: &mut Repairs,
     ) -> Result<(), Failure> {
-        let txn = TxnId(header.txn);
-        let tenure = at.tenure(self.shared.shard, self.shared.locks.seizures());
+        let locks = &self.shared.locks;
         // The table of the last key, which nobody keeps others from.
         let mut open = None;
-        for checked in keys {
-            let is_unbroken = || self.shared.locks.unbroken_tenures(txn, tenure).contains(&checked.tenure);
-            let is_locked = checked.tenure != 0
-                && self.shared.locks.holds(txn, checked.key, checked.least())
-                && (checked.tenure == tenure || is_unbroken());
-            // Another writer's intent may stand beside a shared lock. Where this transaction writes, it must be gone.
-            if is_locked && !checked.mode.writes() {
-                continue;
-            }
-            // Making up for a lost lock reads the key's versions, so there the intent must be resolved at once.
-            let may_carry = checked.mode.writes() && (is_locked || checked.version == LOCKED_ELSEWHERE);
-            let is_own = match self.intent(checked.key)? {
-                Some(intent) if intent.txn != txn.0 => {
-                    self.clear(checked.key, &intent, may_carry.then_some(&mut *repairs)).await?;
-                    false
-                }
-                own => own.is_some(),
+        for Checked { key, protection, is_written } in keys {
+            let is_locked = match protection {
+                Protection::Lock { tenure, .. } => locks.tenure_of(txn, key) == Some(tenure),
+                // A coordinator below cluster version 4 knows no tenure of a lock that another transaction has left to this one.
+                Protection::None => !is_written && locks.tenure_of(txn, key).is_some(),
+                Protection::Elsewhere => false,
             };
-            if is_own || is_locked {
+            // Another writer's intent may stand beside a shared lock. Where this transaction writes, it must be gone.
+            if !is_written && (is_locked || self.shared.kept.get(txn, key).is_some()) {
                 continue;
             }
+            let intent = self.intent(key)?;
+            if intent.as_ref().is_some_and(|intent| intent.txn == txn.0) {
+                continue;
+            }
+            match protection {
+                _ if is_locked => {}
+                Protection::Lock { version, .. } => {
+                    self.check_inherited(txn, key, version, intent).await?;
+                    continue;
+                }
+                _ if !is_written => return Err(conflict(key, kv::LOCK_LOST)),
+                _ => {}
+            }
+            if let Some(intent) = intent {
+                // Finding a key new reads its versions, so there the intent must be resolved at once.
+                self.clear(key, &intent, (protection != Protection::None).then_some(&mut *repairs)).await?;
+            }
+            let table = table_part(key);
             // Entries of a new index: the builder has frozen the table, and others may have frozen it too.
-            let has_frozen = || self.shared.locks.holds(txn, table_part(checked.key), TableMode::Frozen);
-            let table = Some((table_part(checked.key), checked.mode));
-            if checked.version == LOCKED_ELSEWHERE && (open == table || has_frozen()) {
+            let has_frozen = || protection == Protection::Elsewhere && locks.holds(txn, table, TableMode::Frozen);
+            if is_locked || (open != Some(table) && has_frozen()) {
                 continue;
             }
             // An exclusive table lock waits for every writer whose lock is known: this one's is not.
-            if open != table && self.shared.locks.is_table_locked_against(txn, checked.key, checked.least()) {
-                return Err(conflict(checked.key, "write"));
+            if open.replace(table) != Some(table) && locks.is_table_locked_against(txn, key, LockMode::NoKeyUpdate) {
+                return Err(conflict(key, "write"));
             }
-            open = table;
-            // Its row's shard checks the row's lock, and others may have locked this key to look whether it is free.
-            if checked.version != LOCKED_ELSEWHERE {
-                let id = proto::table_id(checked.key);
-                self.check_guards(header.guards.iter().filter(|guard| guard.only_locks && Some(guard.table) == id))?;
-                self.make_up_for_lock(txn, &checked, &mut repairs.relocked).await?;
+            if protection == Protection::None {
+                self.lock_new_key(txn, key, &mut repairs.locked).await?;
             }
         }
         Ok(())
+    }
+
+    /// Fails for a lock with another tenure, unless the cluster may have binaries below version 4. These hand locks over without their
+    /// tenures, and go by the row's version.
+    #[boxed::future]
+    async fn check_inherited(
+        &self,
+        txn: TxnId,
+        key: &Bytes,
+        seen: u64,
+        intent: Option<kv::Intent>,
+    ) -> Result<(), Failure> {
+        if self.environment.oracle.cluster_version() >= ClusterVersion::NODE_LEASES
+            || self.shared.locks.tenure_of(txn, key).is_none()
+        {
+            return Err(conflict(key, kv::LOCK_LOST));
+        }
+        if let Some(intent) = intent {
+            self.clear(key, &intent, None).await?;
+        }
+        let newest = mvcc::newest(self.engine(), key).map_err(|error| read_failure(&error))?;
+        let is_same = newest.map_or(seen == 0, |newest| newest.commit_ts.0 <= seen);
+        if is_same { Ok(()) } else { Err(conflict(key, kv::LOCK_LOST)) }
     }
 
     /// Has another transaction's intent resolved, now or by the command that the repairs are for.
@@ -144,27 +177,22 @@ impl Replica {
         Ok(())
     }
 
+    /// Locks a key that is written without having been locked, and makes sure that it has never had a value.
     #[boxed::future]
-    async fn make_up_for_lock(&self, txn: TxnId, lost: &Checked<'_>, relocked: &mut Vec<Bytes>) -> Result<(), Failure> {
-        let key = lost.key;
-        // Of another attempt that is under way, or of this tenure: not this commit's to release.
+    async fn lock_new_key(&self, txn: TxnId, key: &Bytes, locked: &mut Vec<Bytes>) -> Result<(), Failure> {
+        // By another attempt that is under way: not this commit's to release.
         let was_held = self.shared.locks.holds(txn, key, LockMode::KeyShare);
-        let at_once = Wait::new(WaitPolicy::Nowait, 0);
-        // One that has survived a split, merge or handover is not made stronger: others may share the row.
-        let has_survived = self.shared.locks.holds(txn, key, lost.least());
-        if !has_survived && self.shared.locks.lock(txn, key, lost.mode.into(), at_once).await.is_err() {
+        if self.shared.locks.lock(txn, key, LockMode::Update.into(), Wait::new(WaitPolicy::Nowait, 0)).await.is_err() {
             return Err(conflict(key, "write"));
         }
         if !was_held {
-            relocked.push(key.clone());
+            locked.push(key.clone());
         }
         if self.intent(key)?.is_some() {
             return Err(conflict(key, "intent"));
         }
         let newest = mvcc::newest(self.engine(), key).map_err(|error| read_failure(&error))?;
-        // Without any version left, the one that was seen was deleted, and all of it collected since.
-        let is_same = newest.map_or(lost.version == 0, |newest| newest.commit_ts.0 <= lost.version);
-        if is_same { Ok(()) } else { Err(conflict(key, "write")) }
+        newest.map_or(Ok(()), |_| Err(conflict(key, "write")))
     }
 
     /// Nothing read at `snapshot` may have changed since, or be changing.
@@ -241,8 +269,7 @@ impl Replica {
         {
             return Err(conflict(table, "write"));
         }
-        // Those that are taken again go with the transaction's others.
-        self.check_locks(at, header, validate.locked.iter().map(Checked::from), &mut Repairs::default()).await?;
+        self.check_locks(txn, validate.locked.iter().map(Checked::from), &mut Repairs::default()).await?;
         if !validate.spans.is_empty() {
             self.shared.latches.raise_timestamp_cache(Timestamp(validate.commit_ts));
             let since = Timestamp(validate.snapshot_ts);

@@ -30,6 +30,7 @@ mod export;
 mod former;
 mod founding;
 mod fragment;
+mod handover;
 mod high_water;
 mod histogram;
 mod housekeeping;

@@ -1,7 +1,7 @@
 //! Which coordinators live, as far as this node knows. A transaction whose coordinator does not is nobody's: its locks
 //! are free at once, and its intents and its record do not wait for their age.
 //!
-//! To be wrong about one costs it an abort and nothing else: commits check versions where they miss a lock, and a
+//! To be wrong about one costs it an abort and nothing else: a commit proves that it has held its locks, and a
 //! record is decided once.
 
 use std::{collections::HashMap, sync::Arc};

@@ -9,10 +9,11 @@ use storage::{Cf, Span};
 use tokio::time::{Instant, timeout};
 
 use crate::{
+    handover::Handover,
     locks::{BehindIntent, Lent, Mode, Refusal, Wait},
     mvcc,
     node::PENDING_RECHECK,
-    read::{committed_version, own_version},
+    read::{committed_version, inner_span, own_version},
     replica::{Failure, Replica, read_failure},
 };
 
@@ -42,23 +43,28 @@ impl Replica {
             return Ok(kv::LockResult { rows, ..Default::default() });
         }
         if lock.only_look {
-            let row =
-                |key: &Bytes| kv::LockedRow { locked: self.shared.locks.holds(txn, key, mode), ..Default::default() };
+            let row = |key: &Bytes| kv::LockedRow {
+                locked: self.shared.locks.holds(txn, key, mode),
+                tenure: self.shared.locks.tenure_of(txn, key).unwrap_or_default(),
+                ..Default::default()
+            };
             return Ok(kv::LockResult { rows: lock.keys.iter().map(row).collect(), ..Default::default() });
         }
         if mode.strength().writes() {
             self.check_writable(lock.keys.iter())?;
         }
         self.shared.latches.raise_timestamp_cache(Timestamp(lock.read_ts));
-        let tenure = self.shared.locks.enter_tenure(txn, mode, |seizures| at.tenure(self.shared.shard, seizures));
+        self.shared.locks.note_request(txn, lock.sequence);
         let mut rows = Vec::with_capacity(lock.keys.len());
         let mut left = &lock.keys[..];
         let mut still = None;
         let mut grants_left = if lock.grants_max == 0 { usize::MAX } else { lock.grants_max as usize };
         while grants_left > 0 {
             let wanted = &left[..left.len().min(grants_left)];
-            let free = self.shared.locks.grant_rows(txn, wanted, mode, |key| !self.shared.intents.may_have(key));
-            rows.extend(self.newest_of_free(&left[..free]).await?);
+            let tenures = self.shared.locks.grant_rows(txn, wanted, mode, |key| !self.shared.intents.may_have(key));
+            let free = tenures.len();
+            let found = self.newest_of_free(&left[..free]).await?;
+            rows.extend(found.into_iter().zip(tenures).map(|(row, tenure)| kv::LockedRow { tenure, ..row }));
             grants_left -= free;
             let Some((key, others)) = left[free..].split_first().filter(|_| grants_left > 0) else { break };
             if lock.until_missing && rows.iter().any(is_missing) {
@@ -69,9 +75,9 @@ impl Replica {
             }
             still = still.or_else(|| self.shared.locks.stand_beside(TxnId(lock.beside), txn));
             match self.lock_key(txn, key, mode, wait).await {
-                Ok(newest) => {
+                Ok((newest, tenure)) => {
                     let may_be_replaced = self.shared.locks.had_key_writer(key);
-                    rows.push(kv::LockedRow { locked: true, newest: Some(newest), may_be_replaced });
+                    rows.push(kv::LockedRow { locked: true, newest: Some(newest), may_be_replaced, tenure });
                     grants_left -= 1;
                 }
                 Err(Failure::LockNotAvailable(_)) if policy == WaitPolicy::Skip => rows.push(kv::LockedRow::default()),
@@ -79,9 +85,10 @@ impl Replica {
             }
             left = others;
         }
+        Handover::check_open(self, &lock.keys)?;
         // A split while waiting: the lock stands, but the row may belong to another shard now.
         self.check_still(at)?;
-        Ok(kv::LockResult { rows, tenure, unbroken_tenures: self.shared.locks.unbroken_tenures(txn, tenure) })
+        Ok(answer(rows))
     }
 
     /// The newest versions of keys on which no intent stood when they were locked.
@@ -94,7 +101,7 @@ impl Replica {
         self.environment.reach(highest.unwrap_or_default()).await?;
         let row = |version: Option<mvcc::Versioned>| {
             let newest = version.map(|version| committed_version(version.commit_ts, version.value));
-            kv::LockedRow { locked: true, newest: Some(newest.unwrap_or_default()), may_be_replaced: false }
+            kv::LockedRow { locked: true, newest: Some(newest.unwrap_or_default()), ..Default::default() }
         };
         Ok(found.into_iter().map(row).collect())
     }
@@ -135,21 +142,50 @@ impl Replica {
         Ok((0..rows.len()).find(is_taken).map(|at| &keys[at]))
     }
 
+    /// Locks a row; answers its newest version and the lock's tenure.
+    ///
+    /// Nobody waits for a running transaction's intent with the lock, since its owner may yet ask for that.
     #[boxed::future]
-    async fn lock_key(&self, txn: TxnId, key: &Bytes, mode: LockMode, wait: Wait) -> Result<kv::Version, Failure> {
-        // Its own intent keeps others out. Somebody may hold the lock and wait until the intent goes: to ask for the lock
-        // would close a cycle.
-        if let Some(own) = self.intent(key)?.filter(|intent| intent.txn == txn.0) {
-            return Ok(own_version(own));
+    async fn lock_key(
+        &self,
+        txn: TxnId,
+        key: &Bytes,
+        mode: LockMode,
+        wait: Wait,
+    ) -> Result<(kv::Version, u64), Failure> {
+        let locks = &self.shared.locks;
+        loop {
+            let before = locks.mode_of(txn, key);
+            locks.lock_row(txn, key, mode, wait).await.map_err(|refusal| self.lock_failure(refusal, key))?;
+            // Before the version is read: a lock that is lost and granted again meanwhile must not vouch for that.
+            let tenure = match locks.tenure_of(txn, key) {
+                None if mode != LockMode::Probe => return Err(self.not_leader()),
+                tenure => tenure.unwrap_or_default(),
+            };
+            let mut is_held = true;
+            let give_back = || {
+                if std::mem::take(&mut is_held) && mode != LockMode::Probe {
+                    locks.give_back((txn, 0), std::slice::from_ref(key), before);
+                }
+            };
+            self.wait_for_intent(txn, key, wait, give_back).await?;
+            if is_held {
+                let own = self.intent(key)?.filter(|intent| intent.txn == txn.0);
+                let newest = if let Some(own) = own { own_version(own) } else { self.read_newest(key, txn).await? };
+                return Ok((newest, tenure));
+            }
         }
-        let locked = self.shared.locks.lock_row(txn, key, mode, wait).await;
-        locked.map_err(|refusal| self.lock_failure(refusal, key))?;
-        self.wait_for_intent(txn, key, wait).await?;
-        self.read_newest(key, txn).await
     }
 
-    /// An intent of another transaction is a lock too: it outlives its leader's memory.
-    async fn wait_for_intent(&self, txn: TxnId, key: &Bytes, wait: Wait) -> Result<(), Failure> {
+    /// An intent of another transaction is a lock too: it outlives its leader's memory. `give_back` is called before each wait for
+    /// one that is not being committed.
+    async fn wait_for_intent(
+        &self,
+        txn: TxnId,
+        key: &Bytes,
+        wait: Wait,
+        mut give_back: impl FnMut(),
+    ) -> Result<(), Failure> {
         let met = Instant::now();
         let deadline = wait.timeout.map(|limit| met + limit);
         let mut behind: Option<(TxnId, BehindIntent<'_>)> = None;
@@ -168,6 +204,9 @@ impl Replica {
             }
             if !self.still_stands(key, &intent)? {
                 continue;
+            }
+            if !status.staged {
+                give_back();
             }
             // One that is staged may be committed, and its client know it.
             if wait.policy != WaitPolicy::Block && !status.staged {
@@ -198,19 +237,46 @@ impl Replica {
         }
     }
 
-    pub(crate) async fn lock_objects(&self, header: &kv::Header, request: kv::LockObjects) -> Result<(), Failure> {
+    pub(crate) async fn lock_objects(
+        &self,
+        header: &kv::Header,
+        request: kv::LockObjects,
+    ) -> Result<kv::LockResult, Failure> {
         let at = self.check(header, request.locks.iter().map(|lock| &lock.key))?;
         let wait = Wait::new(request.wait(), request.timeout_ms);
         let _still = self.shared.locks.stand_beside(TxnId(request.beside), TxnId(header.txn));
+        self.shared.locks.note_request(TxnId(header.txn), request.sequence);
+        let mut rows = Vec::with_capacity(request.locks.len());
         for lock in &request.locks {
             let modes = ObjectModes::from_code(lock.mode);
             let modes = modes.ok_or_else(|| Failure::Internal("an unknown lock mode".to_owned()))?;
             match self.shared.locks.lock(TxnId(lock.txn), &lock.key, Mode::Object(modes), wait).await {
-                Err(Refusal::Busy) if wait.policy == WaitPolicy::Skip => {}
-                locked => locked.map_err(|refusal| self.lock_failure(refusal, &lock.key))?,
+                Err(Refusal::Busy) if wait.policy == WaitPolicy::Skip => rows.push(kv::LockedRow::default()),
+                Err(refusal) => return Err(self.lock_failure(refusal, &lock.key)),
+                Ok(()) => {
+                    let tenure = self.shared.locks.tenure_of(TxnId(lock.txn), &lock.key);
+                    // The holder of a transferred lock may have ended at once.
+                    let tenure = tenure.or((wait.policy == WaitPolicy::Skip).then_some(0));
+                    rows.push(kv::LockedRow {
+                        locked: true,
+                        tenure: tenure.ok_or_else(|| self.not_leader())?,
+                        ..Default::default()
+                    });
+                }
             }
         }
-        self.check_still(at)
+        self.check_still(at).map(|()| answer(rows))
+    }
+
+    pub(crate) fn find_strong_locks(
+        &self,
+        header: &kv::Header,
+        find: &kv::FindStrongLocks,
+    ) -> Result<kv::HeldLocks, Failure> {
+        let span = find.span.clone().unwrap_or_default();
+        let at = self.check_span(header, &span)?;
+        let locks = self.shared.locks.strong_locks(&inner_span(&span), (find.txn != 0).then_some(TxnId(find.txn)));
+        self.check_still(at).map(|()| kv::HeldLocks { locks })
     }
 
     pub(crate) async fn lock_table(&self, header: &kv::Header, lock: kv::LockTable) -> Result<(), Failure> {
@@ -230,6 +296,13 @@ impl Replica {
         }
         self.check_still(at)
     }
+}
+
+/// Most rows have the tenure of the last one, which is named only once.
+fn answer(mut rows: Vec<kv::LockedRow>) -> kv::LockResult {
+    let tenure = rows.iter().rev().map(|row| row.tenure).find(|tenure| *tenure != 0).unwrap_or_default();
+    rows.iter_mut().filter(|row| row.tenure == tenure).for_each(|row| row.tenure = 0);
+    kv::LockResult { rows, tenure }
 }
 
 fn is_missing(row: &kv::LockedRow) -> bool {

@@ -88,6 +88,9 @@ pub trait OtherShards: Send + Sync {
         holder: proto::NodeId,
     ) -> Pin<Box<dyn Future<Output = Result<(), String>> + Send + '_>>;
 
+    /// Whether a transaction is known to read no more: it has ended, or its node's lease has.
+    fn has_ended(&self, txn: TxnId) -> Pin<Box<dyn Future<Output = bool> + Send + '_>>;
+
     /// The transaction's status, as its primary's shard answers it.
     fn query(&self, query: kv::QueryTxn) -> Pin<Box<dyn Future<Output = Result<kv::TxnStatus, String>> + Send + '_>>;
 
@@ -249,11 +252,22 @@ impl Environment {
         let Some(other_shards) = self.other_shards() else {
             return Err(Failure::Unreachable("the node is starting".to_owned()));
         };
-        let push = self.liveness.is_gone(TxnId(intent.txn)) || self.age_ms(intent) > RECORDLESS_GRACE_MS;
+        let is_gone = self.liveness.is_gone(TxnId(intent.txn));
+        let push = is_gone || self.age_ms(intent) > RECORDLESS_GRACE_MS;
         let (txn, primary) = (intent.txn, intent.primary.clone());
         let find_out = met.elapsed() >= PATIENCE || u128::from(self.age_ms(intent)) >= PATIENCE.as_millis();
         let above_ts = if find_out { above.0 } else { 0 };
         let query = kv::QueryTxn { txn, primary, push, above_ts, one_phase: false, find_out };
+        // A large transaction reads its own intents, and must not go on doing so once they are removed.
+        if push && intent.batch > 0 && self.oracle.cluster_version() >= ClusterVersion::NODE_LEASES {
+            let asked = other_shards.query(kv::QueryTxn { push: false, ..query.clone() }).await;
+            let status = asked.map_err(Failure::Unreachable)?;
+            let is_running = status.state() == kv::txn_status::State::Pending && status.expires_ms != u64::MAX;
+            let looks_dead = is_running && (is_gone || status.expires_ms < self.oracle.fresh().millis());
+            if !looks_dead || !other_shards.has_ended(TxnId(txn)).await {
+                return Ok(status);
+            }
+        }
         // Nothing was done for whoever met the intent: they may come again.
         other_shards.query(query).await.map_err(Failure::Unreachable)
     }
@@ -478,10 +492,12 @@ impl Node {
             return 0;
         }
         let replicas = self.inner.replicas();
-        if replicas
-            .iter()
-            .any(|replica| replica.has_begun() && replica.shared.kept.has_staged(|txn| known.is_gone(txn)))
-        {
+        // Older ones are those of prepared transactions, which need no coordinator.
+        let now_ms = self.inner.environment.oracle.fresh().millis();
+        let is_orphaned = |(txn, lock): &(TxnId, kv::KeptLock)| {
+            known.is_gone(*txn) && (lock.staged || now_ms < Timestamp(lock.since_ts).millis() + RECORDLESS_GRACE_MS)
+        };
+        if replicas.iter().any(|replica| replica.has_begun() && replica.shared.kept.owners().iter().any(is_orphaned)) {
             self.inner.environment.orphaned.notify_one();
         }
         self.inner.locks.release_where(|txn| known.is_gone(txn) && !is_busy(&replicas, txn))

@@ -17,6 +17,7 @@ use tokio::sync::{Mutex, Notify};
 
 use crate::{
     apply::{Machine, Shared},
+    handover::Handover,
     locks::LockTable,
     min_commit::MinCommitTimestamps,
     node::{Environment, OpenError},
@@ -42,6 +43,7 @@ pub(crate) struct Replica {
     pub(crate) min_commits: MinCommitTimestamps,
     pub(crate) piggybacks: PiggybackQueue,
     pub(crate) read_leases: ReadLeases,
+    pub(crate) handover: Handover,
     /// The term it has taken over in; 0 while it has not.
     pub(crate) serving: AtomicU64,
     /// The last term it has taken over in.
@@ -50,7 +52,7 @@ pub(crate) struct Replica {
     pub(crate) began: Notify,
     /// How often somebody has asked for a replica here since.
     pub(crate) wanted: AtomicU64,
-    /// Its range was split off a shard that serves here: what is locked there stays locked. Until its first takeover.
+    /// Its range was split off a shard that was led here: what is locked there stays locked. Until its first takeover.
     pub(crate) inherits: AtomicBool,
     pub(crate) usage: Usage,
     pub(crate) traffic: Traffic,
@@ -99,6 +101,7 @@ impl Replica {
         if matches!(start, Start::Split(_)) && first_leader != 0 && !group.is_leader() {
             group.prefer_first_leader(first_leader);
         }
+        let inherits = matches!(start, Start::Split(_)) && first_leader == raft.node();
         let replica = Arc::new(Self {
             shared,
             group,
@@ -106,11 +109,12 @@ impl Replica {
             min_commits: MinCommitTimestamps::default(),
             piggybacks: PiggybackQueue::default(),
             read_leases: ReadLeases::default(),
+            handover: Handover::default(),
             serving: AtomicU64::new(0),
             begun: AtomicU64::new(0),
             began: Notify::new(),
             wanted: AtomicU64::new(0),
-            inherits: AtomicBool::new(matches!(start, Start::Split(_))),
+            inherits: AtomicBool::new(inherits),
             usage: Usage::default(),
             traffic: Traffic::default(),
             changing_members: Arc::default(),

@@ -205,17 +205,6 @@ impl Replica {
         Ok(())
     }
 
-    /// Hands the leadership to another voter.
-    pub(crate) async fn transfer(&self, transfer: &kv::TransferLeader) -> Result<response::Body, Failure> {
-        // The range stays marked after a failure, so the successor waits for the leases itself.
-        let _suspended = self.read_leases.suspend(self, self.here()?).await.inspect_err(|failure| {
-            tracing::debug!(shard = %self.shared.shard, ?failure, "the lead is handed over with read leases out");
-        });
-        let transferred = || self.shared.locks.export(&self.shared.span());
-        self.group.transfer_with_payload(transfer.to, transferred).await.map_err(|error| self.refused(&error))?;
-        Ok(done())
-    }
-
     /// What this replica is and knows of the others.
     pub(crate) fn describe(&self) -> kv::ShardDescription {
         let (span, members) = (self.shared.span(), self.group.members());
@@ -264,7 +253,7 @@ impl Replica {
         }
     }
 
-    fn refused(&self, error: &raft::Error) -> Failure {
+    pub(crate) fn refused(&self, error: &raft::Error) -> Failure {
         match error {
             raft::Error::Membership(_) | raft::Error::Transfer { .. } => Failure::Refused(kv::Refused {
                 sqlstate: error.sqlstate().to_owned(),

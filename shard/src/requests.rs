@@ -9,7 +9,7 @@ use proto::{
 };
 
 use crate::{
-    admission, checksum, housekeeping, large,
+    admission, checksum, handover, housekeeping, large,
     locks::Mode,
     node::Node,
     replica::{Failure, Replica},
@@ -91,7 +91,8 @@ impl Node {
             Body::Rank(rank) => pin(replica.rank(&header, rank)).await.map(response::Body::Ranked),
             Body::Lock(lock) => pin(replica.lock(&header, lock)).await.map(response::Body::Lock),
             Body::LockTable(lock) => pin(replica.lock_table(&header, lock)).await.map(|()| done()),
-            Body::LockObjects(locks) => pin(replica.lock_objects(&header, locks)).await.map(|()| done()),
+            Body::LockObjects(locks) => pin(replica.lock_objects(&header, locks)).await.map(response::Body::Lock),
+            Body::FindStrongLocks(find) => replica.find_strong_locks(&header, &find).map(response::Body::HeldLocks),
             Body::Commit(commit) => pin(replica.commit(&header, commit)).await.map(response::Body::Commit),
             Body::Prepare(prepare) => pin(replica.prepare(&header, prepare)).await.map(response::Body::Prepare),
             Body::WriteIntents(intents) => pin(replica.write_intents(&header, intents)).await.map(|()| done()),
@@ -112,7 +113,9 @@ impl Node {
             Body::Export(export) => pin(replica.export(&header, export)).await.map(response::Body::Exported),
             Body::Describe(_) => Ok(response::Body::Description(replica.describe())),
             Body::ChangeMembers(change) => to_end(async move { replica.change_members(change).await }).await,
-            Body::TransferLeader(transfer) => pin(replica.transfer(&transfer)).await,
+            Body::TransferLeader(transfer) => {
+                pin(handover::transfer(replica, transfer.to, false)).await.map(|()| done())
+            }
             Body::FindHighWater(_) => pin(replica.find_high_water(&header)).await.map(response::Body::HighWater),
             Body::AcquireReadLease(holder) => pin(replica.read_leases.grant(&replica, &header, proto::NodeId(holder)))
                 .await
@@ -132,6 +135,8 @@ impl Node {
             Body::AskSessions(_)
             | Body::FindEnded(_)
             | Body::CloseFastPath(_)
+            | Body::CatalogChange(_)
+            | Body::ForgetSequences(_)
             | Body::RevokeReadLease(_)
             | Body::RunTask(_)
             | Body::ConfirmTask(_) => {
@@ -162,14 +167,11 @@ impl Node {
         if release.new_owner != 0 {
             return self.inner.locks.reassign(txn, TxnId(release.new_owner), &release.keys);
         }
-        match (&release.keys[..], release.keep_share) {
-            ([], _) => self.inner.locks.release_all(txn),
-            (keys, false) => self.inner.locks.release(txn, keys),
-            (keys, true) => {
-                let mode = release.keep_mode.and_then(Mode::from_code).unwrap_or(kv::LockMode::Share.into());
-                self.inner.locks.weaken(txn, keys, mode);
-            }
+        if release.keys.is_empty() {
+            return self.inner.locks.release_all(txn);
         }
+        let kept = || release.keep_mode.and_then(Mode::from_code).unwrap_or(kv::LockMode::Share.into());
+        self.inner.locks.give_back((txn, release.sequence), &release.keys, release.keep_share.then(kept));
     }
 }
 

@@ -4,8 +4,7 @@
 //! Locks, latches, minimum commit timestamps and the timestamp cache live in the memory of the leader before. A new one makes up for
 //! them: it serves once everything committed before its term is applied and it holds the lease, beginning with a timestamp
 //! handed out after that. No reader before had a later one, so all commits from now on are above what was read. Locks are
-//! gone, but for those that a leader has left which handed over the lead; commits check versions where they miss one, and for
-//! all that were granted in another tenure.
+//! gone, but for those that are stored or that a leader has left which handed over the lead. Their holders cannot commit.
 //!
 //! # Invariants
 //! * A request is served in one term from its first check to its last, and proposes in that term only.
@@ -44,21 +43,11 @@ pub(crate) struct At {
     pub(crate) term: u64,
 }
 
-impl At {
-    /// Names the time that a shard is led by one replica without a break, and in which this node takes no locks away; those
-    /// granted in it are held until they are released. Shards and terms are counted from 1, far below 2^24 and 2^20; a
-    /// transaction would have to stay while locks are taken away a million times to come back in what looks the same.
-    pub(crate) fn tenure(self, shard: ShardId, seizures: u64) -> u64 {
-        let part = |number: u64| number & ((1 << 20) - 1);
-        (shard.0 << 40) | (part(self.term) << 20) | part(seizures)
-    }
-}
-
 impl Replica {
     /// The term in which this replica serves, which it holds the lease for.
     pub(crate) fn serving_term(&self) -> Result<u64, Failure> {
         let serving = self.serving.load(Ordering::Acquire);
-        if serving != 0 && self.group.lease() == Some(serving) {
+        if serving != 0 && self.group.lease() == Some(serving) && !self.handover.has_exported_in(serving) {
             return Ok(serving);
         }
         Err(self.not_leader())
@@ -70,7 +59,7 @@ impl Replica {
     }
 
     fn begin(&self, term: u64, floor: Timestamp) {
-        // Somebody else may have led before a later term: what is locked here was locked for the shard it was split off, long ago.
+        // Somebody else may have led before a later term.
         let inherits = self.inherits.swap(false, Ordering::AcqRel) && term == FIRST_TERM;
         // What was proposed in this term is still on its way, and its locks and latches stand.
         let begun = self.begun.swap(term, Ordering::AcqRel);

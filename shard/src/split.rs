@@ -7,6 +7,7 @@ use proto::kv::{self, command, response};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::{
+    handover::Handover,
     node::Node,
     replica::{Failure, Replica, read_failure},
     requests::done,
@@ -34,12 +35,13 @@ impl Node {
         replica.admit(split.at.len() * NEW_SHARD_BYTES, true)?;
         let _suspended = replica.read_leases.suspend(&replica, at).await?;
         // Shards in use keep their leader, which has their locks. The many empty ones of a new table are spread by their elections.
-        let stays = match &split.at[..] {
+        let spread = match &split.at[..] {
             [first, _, ..] => first_key(replica.engine(), first, &replica.shared.span().end)
                 .map_err(|error| read_failure(&error))?
-                .is_some(),
-            _ => true,
+                .map_or_else(|| Handover::close_from(&replica, first), |_| None),
+            _ => None,
         };
+        let stays = spread.is_none();
         split.first_leader = if stays { self.inner.environment.raft.node() } else { 0 };
         let led_here = if stays { split.new_shards.clone() } else { Vec::new() };
         replica.propose(at, command::Body::Split(split)).await?;

@@ -76,7 +76,7 @@ impl Replica {
         let writer = Writer { txn, writes: &commit.writes, markers: None, has_markers: false };
         let (commit_ts, mut latched) = writer.latch(self, at, floor).await?;
         let checked = commit.writes.iter().map(Checked::from).chain(commit.locked.iter().map(Checked::from));
-        self.check_locks(at, header, checked, &mut latched.repairs).await?;
+        self.check_locks(txn, checked, &mut latched.repairs).await?;
         self.check_spans(txn, &commit.read_spans, Timestamp(commit.snapshot_ts)).await?;
         pause::task("commit: after the checks").await;
         let command = kv::CommitCommand {
@@ -128,7 +128,9 @@ impl Replica {
     ) -> Result<kv::PrepareResult, Failure> {
         let txn = TxnId(header.txn);
         self.admit_writes(&prepare.writes)?;
-        let _writing = self.read_leases.exclude(self, at).await?;
+        // Stored locks and read markers change nothing that a reader sees.
+        let is_unseen = prepare.writes.is_empty() && prepare.fences.is_empty();
+        let _writing = if is_unseen { None } else { Some(self.read_leases.exclude(self, at).await?) };
         self.environment.oracle.note(Timestamp(prepare.min_commit_ts));
         let min_commit_ts = prepare.min_commit_ts.max(prepare.observed_ts);
         let is_unwritten = |key: &&Bytes| prepare.writes.binary_search_by(|write| write.key.cmp(key)).is_err();
@@ -139,7 +141,7 @@ impl Replica {
         let (prepare_ts, mut latched) = writer.latch(self, at, Timestamp(min_commit_ts).max(self.fresh())).await?;
         let others = prepare.writes.iter().filter(|write| lent.is_none() || write.locked_version == LOCKED_ELSEWHERE);
         let checked = others.map(Checked::from).chain(prepare.locked.iter().map(Checked::from));
-        self.check_locks(at, header, checked, &mut latched.repairs).await?;
+        self.check_locks(txn, checked, &mut latched.repairs).await?;
         let point = |key: &Bytes| kv::Span { start: key.clone(), end: proto::after_prefix(key) };
         let reads: Vec<kv::Span> = prepare.read_keys.iter().map(point).collect();
         self.check_spans(txn, &reads, Timestamp(prepare.snapshot_ts)).await?;
@@ -178,7 +180,7 @@ impl Replica {
     ) -> Result<Vec<kv::StagedLock>, Failure> {
         let mut locks: BTreeMap<Bytes, kv::StagedLock> = BTreeMap::new();
         for kv::LockedKey { key, .. } in locked {
-            let mode = self.shared.locks.secure(txn, &key).ok_or_else(|| conflict(&key, "write"))?;
+            let mode = self.shared.locks.secure(txn, &key).ok_or_else(|| conflict(&key, kv::LOCK_LOST))?;
             locks.entry(key).or_default().mode = Some(mode);
         }
         markers.into_iter().for_each(|key| locks.entry(key).or_default().is_read = true);
@@ -254,14 +256,14 @@ impl<'a> Latched<'a> {
     pub(crate) async fn propose(mut self, at: At, body: command::Body) -> Result<response::Body, Failure> {
         let (replica, latch) = (Arc::clone(self.replica), self.latch);
         let (keys, lent) = (self.keys.take().unwrap_or_default(), self.lent.take());
-        let Repairs { relocked, resolutions } = std::mem::take(&mut self.repairs);
+        let Repairs { locked, resolutions } = std::mem::take(&mut self.repairs);
         let proposal = Uncancellable::new(async move {
             let outcome = replica.propose_to_end(at, body, resolutions).await;
             match &outcome {
                 Err(failure) if is_open(failure) => lent.into_iter().for_each(Lent::keep),
                 Err(_) => {
                     replica.shared.latches.release(latch, keys.iter());
-                    replica.shared.locks.release(latch.0, &relocked);
+                    replica.shared.locks.release(latch.0, &locked);
                 }
                 Ok(_) => {}
             }
@@ -279,7 +281,7 @@ impl Drop for Latched<'_> {
     fn drop(&mut self) {
         if let Some(keys) = &self.keys {
             self.replica.shared.latches.release(self.latch, keys.iter());
-            self.replica.shared.locks.release(self.latch.0, &self.repairs.relocked);
+            self.replica.shared.locks.release(self.latch.0, &self.repairs.locked);
         }
     }
 }

@@ -144,7 +144,7 @@ impl Virtuals {
             if Rights::of(&self.snapshot.catalog, &self.eval.user).on(object, rights).is_empty() {
                 continue;
             }
-            let position = self.engine.sequences().position(self.engine.client(), sequence).await?;
+            let position = self.engine.sequences().position(sequence).await?;
             if position.called {
                 found.insert(sequence.oid, position.value);
             }

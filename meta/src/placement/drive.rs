@@ -269,7 +269,7 @@ impl Steps {
             Action::MoveLeader { .. } => tracing::debug!(%action, reason, "placement"),
             _ => tracing::info!(%action, reason, "placement"),
         }
-        let (job, progress) = meta.inner.jobs.lock().begin((action.clone(), reason), token, meta.inner.clock.now_ms());
+        let (job, progress) = meta.inner.jobs.lock().begin((action.clone(), reason), token, meta.inner.pace.now_ms());
         let (mover, step, damaged) = (Arc::clone(&self.mover), action.clone(), meta.damaged_volumes());
         let task = self.tasks.spawn(async move {
             check_step(&*mover, &step, &planned_on, &damaged).await?;
@@ -305,7 +305,7 @@ impl Steps {
         }
         let is_done = matches!(outcome, Outcome::Done(_));
         let job = meta.inner.jobs.lock().end(job, outcome);
-        let at_ms = meta.inner.clock.now_ms();
+        let at_ms = meta.inner.pace.now_ms();
         if let Some(job) = job.as_ref().filter(|_| is_done) {
             let kind = match action {
                 Action::Split { .. } => JobKind::Split,

@@ -5,9 +5,9 @@ use std::sync::atomic::Ordering;
 use proto::{
     CatalogVersion, ClusterVersion, Timestamp,
     meta::{
-        ClaimVolume, Claimed, Damage, Empty, Event, Events, HeartbeatAnswer, Job, Joined, Node, NodeHeartbeat, Nodes,
-        Order, PinBorders, PutRanges, PutReplication, RangeDescriptor, ReadRanges, ReportSafePoint, SetNodeState,
-        Setting, Settings, WaitAnswer, WaitReport, answer, call,
+        ClaimVolume, Claimed, Damage, Empty, Event, Events, HeartbeatAnswer, Job, Joined, LeaseHolders, Node,
+        NodeHeartbeat, Nodes, Order, PinBorders, PutRanges, PutReplication, RangeDescriptor, ReadRanges,
+        ReportSafePoint, SetNodeState, Setting, Settings, WaitAnswer, WaitReport, answer, call,
     },
 };
 use tokio::time::Instant;
@@ -44,11 +44,17 @@ impl RemoteMeta {
     /// Gives a sign of life; notes the members that the answer names.
     #[boxed::future]
     pub async fn heartbeat(&self, heartbeat: NodeHeartbeat) -> kv::Result<HeartbeatAnswer> {
+        let asked_ns = self.inner.lease.get().map_or(0, super::HeldLease::now_ns);
         let answer: kv::Result<HeartbeatAnswer> = ask!(self, call::Body::Heartbeat(heartbeat), Heartbeat);
         if let Ok(answer) = &answer {
             self.set_members(answer.meta_members.clone());
+            answer.lease.and_then(|lease| self.take_lease(lease, asked_ns));
         }
         answer
+    }
+
+    pub(super) async fn lease_holders(&self, silent: LeaseHolders) -> kv::Result<LeaseHolders> {
+        ask!(self, call::Body::LeaseHolders(silent), LeaseHolders)
     }
 
     /// Every node, with what the leader knows of it.
@@ -191,7 +197,7 @@ impl RemoteMeta {
     async fn ranges_of_any(&self, read: ReadRanges) -> Option<answer::Body> {
         for member in self.members(self.local().as_deref()) {
             let body = Some(call::Body::Ranges(ReadRanges { any_member: true, ..read }));
-            if let Ok(answer) = self.ask(member, proto::meta::Call { body }).await
+            if let Ok(answer) = self.ask(member, proto::meta::Call { body, clock_ms: 0 }).await
                 && let Some(ranges @ answer::Body::Ranges(_)) = answer.body
             {
                 return Some(ranges);

@@ -1,11 +1,13 @@
 //! What the transactional client needs of the meta group.
 
-use kv::{BoxFuture, ClusterClient, MetaClient};
+use std::time::Duration;
+
+use kv::{BoxFuture, ClusterClient, LeaseHolder, MetaClient};
 use proto::{
     CatalogVersion, ClusterVersion, Timestamp,
     meta::{
-        Event, Job, LostShard, Nodes, Order, PinBorders, PutReplication, RangeDescriptor, Ranges, SetNodeState,
-        Setting, call,
+        Event, Job, LeaseHolders, LostShard, Nodes, Order, PinBorders, PutReplication, RangeDescriptor, Ranges,
+        SetNodeState, Setting, call,
     },
 };
 
@@ -42,6 +44,22 @@ impl MetaClient for RemoteMeta {
 
     fn bump_catalog(&self) -> BoxFuture<'_, kv::Result<CatalogVersion>> {
         Box::pin(self.bump())
+    }
+
+    fn lease(&self) -> Option<u64> {
+        self.inner.lease.get()?.epoch()
+    }
+
+    fn lease_overdue(&self) -> Option<Duration> {
+        self.inner.lease.get()?.overdue()
+    }
+
+    fn renew_lease(&self) -> BoxFuture<'_, kv::Result<u64>> {
+        Box::pin(self.renew())
+    }
+
+    fn lease_holders(&self, silent: Vec<LeaseHolder>) -> BoxFuture<'_, kv::Result<Vec<LeaseHolder>>> {
+        Box::pin(async { Ok(self.lease_holders(LeaseHolders { holders: silent }).await?.holders) })
     }
 
     fn ranges_since(&self, version: u64) -> BoxFuture<'_, kv::Result<Ranges>> {

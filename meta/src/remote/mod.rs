@@ -8,11 +8,12 @@
 mod batch;
 mod calls;
 mod client;
+mod lease;
 mod reports;
 
 use std::{
     sync::{
-        Arc,
+        Arc, OnceLock,
         atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering},
     },
     time::Duration,
@@ -21,6 +22,7 @@ use std::{
 use arc_swap::ArcSwapOption;
 use batch::Batch;
 use kv::BoxFuture;
+use lease::HeldLease;
 use parking_lot::{Mutex, RwLock};
 use proto::{
     CatalogVersion, ClusterVersion, Timestamp,
@@ -77,6 +79,8 @@ struct Inner {
     /// The cluster version that this node has adopted.
     cluster_version: AtomicU32,
     batch: Batch,
+    /// Only for a running node.
+    lease: OnceLock<HeldLease>,
     /// The range map as read last. Never locked across a call: a scan that reads ahead may begin one and then not be polled for as
     /// long as its reader likes.
     ranges: Mutex<RangeTable>,
@@ -111,6 +115,7 @@ impl RemoteMeta {
             catalog_version,
             cluster_version,
             batch,
+            lease: OnceLock::new(),
             ranges,
         };
         Self { inner: Arc::new(inner) }
@@ -210,7 +215,9 @@ impl RemoteMeta {
     async fn attempt(&self, body: &call::Body, tries: u32) -> Result<answer::Body, Missed> {
         let again = |reason: String| Missed::Again { reason, hinted: false };
         let target = self.target(tries).ok_or_else(|| again("no member is known".to_owned()))?;
-        let outcome = self.ask(target, Call { body: Some(body.clone()) }).await;
+        let tells_time = matches!(body, call::Body::Heartbeat(_) | call::Body::RenewLease(_));
+        let clock_ms = self.inner.lease.get().filter(|_| tells_time).map_or(0, HeldLease::wall_ms);
+        let outcome = self.ask(target, Call { body: Some(body.clone()), clock_ms }).await;
         let answer = outcome.map_err(|reason| {
             self.forget_leader(target);
             again(format!("node {target}: {reason}"))

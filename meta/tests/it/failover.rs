@@ -3,8 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use proptest::{collection::vec, prelude::*};
-use proto::Timestamp;
-use sharddb_meta::{Error, Meta};
+use proto::{Timestamp, meta::CLOCK_TOLERANCE_MS};
+use sharddb_meta::{Error, Meta, oracle::WINDOW_MS};
 use storage::MemoryEngine;
 
 use crate::log::{Log, TestClock, member};
@@ -41,6 +41,12 @@ impl Cluster {
 
     pub(crate) async fn settle(&self) {
         tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+
+    /// Elections here take no time, so a new leader waits for the whole of its predecessor's window.
+    pub(crate) async fn await_window(&self) {
+        tokio::time::sleep(Duration::from_millis(WINDOW_MS + CLOCK_TOLERANCE_MS)).await;
+        self.settle().await;
     }
 
     fn restart(&mut self, node: u64) {
@@ -117,7 +123,9 @@ async fn run(steps: Vec<Step>) -> usize {
             Step::Wait { ms } => tokio::time::sleep(Duration::from_millis(ms)).await,
         }
     }
+    cluster.await_window().await;
     cluster.lead(1).await;
+    cluster.await_window().await;
     let end = cluster.member(1).timestamp().await.expect("the leader answers");
     assert!(end > last, "{end} after {last}");
     taken
@@ -141,7 +149,7 @@ async fn a_timestamp_taken_before_another_began_to_lead_is_not_handed_out() {
     cluster.log.before_next_lease(|log| log.elect(2));
     assert_eq!(cluster.member(1).try_timestamp(), None, "the lease was lost after the timestamp was taken");
     cluster.log.inform(2);
-    cluster.settle().await;
+    cluster.await_window().await;
     assert!(cluster.member(2).timestamp().await.expect("the new leader answers") > before);
 }
 
@@ -153,13 +161,13 @@ async fn who_leads_again_in_a_later_term_begins_anew() {
     // Node 2 leads in between; node 1 hears of nothing and has the lease of a term it does not know of.
     cluster.log.elect(2);
     cluster.log.inform(2);
-    cluster.settle().await;
+    cluster.await_window().await;
     let between = cluster.member(2).timestamp().await.expect("the leader answers");
     cluster.log.elect(1);
     assert_eq!(cluster.member(1).try_timestamp(), None);
     assert!(matches!(cluster.member(1).timestamp().await, Err(Error::NotLeader { .. })));
     cluster.log.inform(1);
-    cluster.settle().await;
+    cluster.await_window().await;
     assert!(cluster.member(1).timestamp().await.expect("the leader answers") > between);
 }
 
@@ -188,4 +196,22 @@ async fn a_member_that_does_not_lead_names_the_leader() {
     let refused = cluster.member(1).timestamp().await;
     assert!(matches!(refused, Err(Error::NotLeader { leader: Some(2) })), "{refused:?}");
     assert_eq!(cluster.member(1).try_timestamp(), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_leader_dates_nothing_ahead_of_its_clock() {
+    for resigns in [false, true] {
+        let cluster = Cluster::new();
+        cluster.lead(1).await;
+        cluster.member(1).raise_version(proto::ClusterVersion::CLUSTER_TIME).await.expect("the leader answers");
+        let before = cluster.member(1).timestamp().await.expect("the leader answers");
+        match resigns {
+            true => cluster.member(1).resign(cluster.lead(2)).await,
+            false => cluster.lead(2).await,
+        }
+        assert_eq!(cluster.member(2).leads(), resigns, "only a window that was not released is waited for");
+        cluster.await_window().await;
+        let after = cluster.member(2).timestamp().await.expect("the new leader answers");
+        assert!(before < after && after.millis() <= sharddb_meta::Clock::now_ms(cluster.clocks[1].as_ref()));
+    }
 }

@@ -326,7 +326,7 @@ async fn members_that_name_a_dead_leader_keep_nobody_from_the_new_one() {
         network.unreachable.lock().insert(1);
         cluster.log.elect(leader);
         cluster.log.inform(leader);
-        cluster.settle().await;
+        cluster.await_window().await;
         RemoteMeta::new(9, None, members.to_vec(), network.clone()).timestamp().await.expect("the leader answers");
         assert!(network.calls() <= 6, "each member is asked once, and the dead one after each hint");
     }

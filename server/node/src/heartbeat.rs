@@ -66,6 +66,7 @@ impl HeartbeatSource for NodeHeartbeat {
             uptime_ms: u64::try_from(self.since.elapsed().as_millis()).unwrap_or(u64::MAX),
             starts: self.life,
             idle_percent: self.peers.as_ref().map_or(0, |peers| peers.idle_percent()),
+            clock_offset_ms: self.meta.clock_offset_ms(),
         }
     }
 

@@ -103,6 +103,10 @@ impl Hub {
                     Some(client) => client.answer_close_fast_path(close).await,
                     None => failed(starting()),
                 },
+                Some(body @ (request::Body::ForgetSequences(_) | request::Body::CatalogChange(_))) => {
+                    layers.client.get().inspect(|client| invalidate(client, body));
+                    kv::Response::done()
+                }
                 Some(request::Body::RevokeReadLease(_)) => layers.client.get().map_or_else(
                     || failed(starting()),
                     |client| {
@@ -238,4 +242,13 @@ async fn admit(meta: &RemoteMeta, request: JoinRequest) -> ::kv::Result<Joined> 
         cluster_version: version.0,
         join_token: String::new(),
     })
+}
+
+/// Tells the caches of a node what has changed. One that has not started has none.
+fn invalidate(client: &Client, body: &request::Body) {
+    match body {
+        request::Body::ForgetSequences(sequences) => client.sequence_listener().forget(&sequences.oids),
+        request::Body::CatalogChange(change) => client.catalog_changes().note(change),
+        _ => unreachable!("{body:?} concerns no cache"),
+    }
 }

@@ -21,7 +21,7 @@ use crate::{
     merge_recovery::recover_merges,
     meta_member::MetaMember,
     missing::Missing,
-    mover::ClusterMover,
+    mover::{ClusterMover, transfer_meta_lead},
     orphaned_locks::OrphanedLocks,
     replica_gc::ReplicaGc,
     unpublished::Unpublished,
@@ -36,6 +36,8 @@ const FIRST_SHARD: u64 = 1;
 const COMPACTION_INTERVAL: Duration = Duration::from_secs(60);
 /// Time between attempts to read the range map while most of the cluster is not there.
 const CLUSTER_PAUSE: Duration = Duration::from_millis(200);
+/// How long a node that stops tries to hand over what it leads.
+const HANDOVER_TIME_MAX: Duration = Duration::from_secs(3);
 
 /// Why a node did not start.
 #[derive(Debug, thiserror::Error)]
@@ -81,6 +83,7 @@ pub struct Layers {
     meta: RemoteMeta,
     node: Node,
     client: Client,
+    peers: Option<Arc<dyn Peers>>,
     tasks: Vec<AbortHandle>,
     /// Tasks that make, publish, maintain and remove replicas.
     replica_tasks: Vec<AbortHandle>,
@@ -104,7 +107,8 @@ impl Layers {
         let node = Node::open(Environment::new(Arc::clone(&engine), Arc::clone(&raft), oracle)).await?;
         found(&raft, &meta, &node, &record, cluster_id).await?;
         let requests = ways(&node);
-        let mover = Arc::new(ClusterMover::new(Arc::clone(&raft), Arc::clone(&engine), Arc::clone(&requests)));
+        let mover =
+            Arc::new(ClusterMover::new(Arc::clone(&raft), Arc::clone(&engine), Arc::clone(&requests), meta.clone()));
         let member = MetaMember::new(Arc::clone(&raft), engine, clock, meta.clone(), Arc::clone(&mover));
         hub.serve_node(node.clone(), member);
         let client = open_client(&requests, &meta, Coordinator::new(NodeId(id), incarnation), peers.is_some()).await?;
@@ -131,7 +135,7 @@ impl Layers {
             node: node.clone(),
             client: client.clone(),
             raft: Arc::clone(&raft),
-            peers,
+            peers: peers.clone(),
             heard: Default::default(),
             since: Instant::now(),
             life: incarnation,
@@ -149,7 +153,7 @@ impl Layers {
         replica_tasks.extend(unpublished.map(|unpublished| tokio::spawn(unpublished.publish()).abort_handle()));
         replica_tasks.extend(replica_gc.map(|gc| tokio::spawn(gc.remove()).abort_handle()));
         replica_tasks.extend(empty.map(|empty| tokio::spawn(empty.found()).abort_handle()));
-        Ok(Self { raft, meta, node, client, tasks, replica_tasks })
+        Ok(Self { raft, meta, node, client, peers, tasks, replica_tasks })
     }
 
     /// The transactional client of this process.
@@ -203,6 +207,35 @@ impl Layers {
         self.raft.shutdown().await;
     }
 
+    /// Leaves what is led here to other nodes, with the locks, before an orderly stop.
+    #[boxed::future]
+    pub async fn hand_over(&self) {
+        let Some(peers) = &self.peers else { return };
+        let may_lead = |node| {
+            !self.client.is_near(NodeId(node)) && peers.heard_of(NodeId(node)).is_some_and(|(_, is_heard)| is_heard)
+        };
+        let handovers = async {
+            // First, since placement would give this node shards to lead again.
+            if let Some(group) = self.raft.group(GROUP) {
+                for voter in group.members().voters.into_iter().filter(|voter| group.has_lease() && may_lead(*voter)) {
+                    if let Err(error) = self.transfer_meta_lead(voter).await {
+                        tracing::debug!(%error, voter, "the lead of the meta group was not handed over");
+                    }
+                }
+            }
+            self.node.hand_over_all(&may_lead).await;
+        };
+        if tokio::time::timeout(HANDOVER_TIME_MAX, handovers).await.is_err() {
+            tracing::warn!("not every shard was handed over: transactions with locks there may have to be retried");
+        }
+    }
+
+    /// Hands the lead of the meta group to another member.
+    pub async fn transfer_meta_lead(&self, to: u64) -> Result<(), String> {
+        transfer_meta_lead(&self.meta, self.raft.group(GROUP).ok_or("this node has no member of the meta group")?, to)
+            .await
+    }
+
     /// Ends what the node does by itself.
     pub fn end_tasks(&self) {
         self.tasks.iter().chain(&self.replica_tasks).for_each(AbortHandle::abort);
@@ -212,10 +245,17 @@ impl Layers {
     #[boxed::future]
     pub async fn shutdown(&self) {
         self.end_tasks();
-        compact(&self.raft).await;
-        // A closed log counts as failed.
-        let is_sound = self.failure().is_none();
-        self.raft.shutdown().await;
+        let stop = async {
+            compact(&self.raft).await;
+            // A closed log counts as failed.
+            let is_sound = self.failure().is_none();
+            self.raft.shutdown().await;
+            is_sound
+        };
+        let is_sound = match self.meta.local() {
+            Some(member) => member.resign(stop).await,
+            None => stop.await,
+        };
         if is_sound {
             self.node.close_columns();
         }
@@ -239,7 +279,9 @@ async fn start_meta(raft: &RaftHost, place: &Place) -> Result<RemoteMeta, StartE
     } else {
         None
     };
-    Ok(RemoteMeta::new(raft.node(), local, place.meta_members.clone(), Arc::clone(&place.meta)))
+    let meta = RemoteMeta::new(raft.node(), local, place.meta_members.clone(), Arc::clone(&place.meta));
+    meta.hold_lease(raft.clock(), Arc::clone(&place.clock));
+    Ok(meta)
 }
 
 /// Gives a new cluster its first shard, node and ranges.

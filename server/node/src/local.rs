@@ -89,6 +89,10 @@ impl shard::OtherShards for ShardsByClient {
         })
     }
 
+    fn has_ended(&self, txn: TxnId) -> Pin<Box<dyn Future<Output = bool> + Send + '_>> {
+        Box::pin(self.0.has_ended(txn))
+    }
+
     fn query(
         &self,
         query: wire::QueryTxn,

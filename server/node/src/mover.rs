@@ -30,14 +30,27 @@ const CATCH_UP_MAX: Duration = Duration::from_secs(60);
 pub(crate) struct ClusterMover {
     raft: Arc<RaftHost>,
     transport: Arc<dyn kv::Transport>,
+    meta: meta::RemoteMeta,
     client: OnceLock<kv::Client>,
     pub(crate) stored: StoredMember,
 }
 
+/// Hands over the lead of the meta group. That goes on if the caller is dropped, as placement is once its member serves no more.
+pub(crate) async fn transfer_meta_lead(meta: &meta::RemoteMeta, group: Group, to: u64) -> Result<(), String> {
+    let member = meta.local().ok_or("this node has no member of the meta group")?;
+    let transfer = tokio::spawn(async move { member.resign(group.transfer_leader(to)).await });
+    transfer.await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+}
+
 impl ClusterMover {
-    pub(crate) fn new(raft: Arc<RaftHost>, engine: Arc<dyn Engine>, transport: Arc<dyn kv::Transport>) -> Self {
+    pub(crate) fn new(
+        raft: Arc<RaftHost>,
+        engine: Arc<dyn Engine>,
+        transport: Arc<dyn kv::Transport>,
+        meta: meta::RemoteMeta,
+    ) -> Self {
         let stored = StoredMember { raft: Arc::clone(&raft), engine };
-        Self { raft, transport, client: OnceLock::new(), stored }
+        Self { raft, transport, meta, client: OnceLock::new(), stored }
     }
 
     pub(crate) fn set_client(&self, client: kv::Client) {
@@ -200,7 +213,7 @@ impl Mover for ClusterMover {
     fn transfer_leader(&self, shard: u64, _from: u64, to: u64) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async move {
             if shard == META {
-                return self.meta_group()?.transfer_leader(to).await.map_err(|error| error.to_string());
+                return transfer_meta_lead(&self.meta, self.meta_group()?, to).await;
             }
             self.client()?.place_leader(ShardId(shard), NodeId(to)).await.map_err(|error| error.to_string())
         })

@@ -16,8 +16,8 @@ use crate::Peers;
 
 /// Time between looks.
 const INTERVAL: Duration = Duration::from_millis(250);
-/// How long a coordinator may be cut off before its transactions count as gone. Those that only lose locks may still
-/// commit: commits check versions where they miss a lock. A connection that breaks is made again at once, so this is ample;
+/// How long a coordinator may be cut off before its transactions count as gone. They cannot commit
+/// once they have lost a lock. A connection that breaks is made again at once, so this is ample;
 /// with one [`INTERVAL`] to notice, the locks of a node that dies are free within a second.
 const PATIENCE: Duration = Duration::from_millis(500);
 /// Transactions that a coordinator is asked about in one look.

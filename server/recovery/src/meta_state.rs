@@ -5,7 +5,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use meta::oracle::WINDOW_MS;
 use proto::{
     Timestamp,
     meta::{Event, Job, Node, NodeState, RangeDescriptor, Snapshot},
@@ -16,6 +15,8 @@ use crate::{
     plan::{Fate, Piece},
 };
 
+/// The longest window of timestamps that any release reserves.
+const WINDOW_MS: u64 = 4000;
 /// Object ids and catalog versions that are skipped: far more than a cluster uses while a member lags, and a two-thousandth of
 /// all object ids.
 const CATALOG_GAP: u64 = 1_000_000;

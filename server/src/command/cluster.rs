@@ -34,6 +34,8 @@ pub enum ClusterCommand {
 pub(crate) struct ClusterStatus {
     pub(crate) nodes: usize,
     pub(crate) live_nodes: usize,
+    /// Those whose wall clocks are not used.
+    pub(crate) nodes_with_wrong_clocks: Vec<i64>,
     pub(crate) meta_leader: Option<i64>,
     pub(crate) meta_members: Vec<i64>,
     /// The cluster's own; tables may have another.
@@ -114,6 +116,7 @@ impl ClusterStatus {
         survivals.iter().for_each(|loss| *shards_by_survival.entry(survival_name(*loss)).or_default() += 1);
         Ok(Self {
             live_nodes: nodes.iter().filter(|node| node.live).count(),
+            nodes_with_wrong_clocks: nodes.iter().filter(|node| node.is_clock_off()).map(|node| node.node_id).collect(),
             meta_leader: meta("leader"),
             survives: survival_name(survivals.into_iter().fold(survival(&nodes, &meta_members), Option::min)),
             shards_by_survival,
@@ -133,7 +136,9 @@ impl ClusterStatus {
 
     /// Whether nothing is left to do and nobody is missing.
     pub(crate) fn is_healthy(&self) -> bool {
-        self.live_nodes == self.nodes && self.under_replicated_shards + self.shards_without_leader == 0
+        self.live_nodes == self.nodes
+            && self.nodes_with_wrong_clocks.is_empty()
+            && self.under_replicated_shards + self.shards_without_leader == 0
     }
 
     fn verdict(&self) -> String {
@@ -146,6 +151,7 @@ impl ClusterStatus {
             Self { offline_volumes: Some(offline @ 1..), .. } => format!("{offline} volumes are offline"),
             Self { damaged_volumes: Some(damaged @ 1..), .. } => format!("{damaged} volumes are damaged"),
             Self { leaving_volumes: Some(leaving @ 1..), .. } => format!("{leaving} volumes are being replaced"),
+            _ if let Some(node) = self.nodes_with_wrong_clocks.first() => format!("the clock of node {node} is wrong"),
             _ if self.is_healthy() => "healthy".to_owned(),
             _ => format!("{} shards are being brought to their number of replicas", self.under_replicated_shards),
         }

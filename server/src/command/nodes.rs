@@ -68,9 +68,14 @@ pub(super) struct NodeRow {
     pub(super) disk_free: Option<i64>,
     pub(super) disk_total: Option<i64>,
     pub(super) gateway: bool,
+    pub(super) clock_offset_ms: Option<i64>,
 }
 
 impl NodeRow {
+    pub(super) fn is_clock_off(&self) -> bool {
+        self.live && self.clock_offset_ms.is_some_and(|offset| offset.unsigned_abs() > proto::meta::CLOCK_TOLERANCE_MS)
+    }
+
     /// Whether the leader of the meta group is too new to have heard of the node.
     pub(super) fn is_unheard(&self) -> bool {
         !self.live && self.silent_ms < SILENCE_MS
@@ -125,6 +130,7 @@ pub(super) async fn nodes(client: &Client) -> Result<Vec<NodeRow>, CommandError>
             disk_free: row.try_get(11)?,
             disk_total: row.try_get(12)?,
             gateway: row.try_get("gateway").unwrap_or(false),
+            clock_offset_ms: row.try_get("clock_offset_ms").unwrap_or(None),
         })
     };
     rows.iter().map(row).collect()

@@ -74,6 +74,9 @@ impl Exposition {
         self.number("cluster_version", "The cluster version that this node has adopted", Kind::Gauge, version.into());
         let (help, newest) = ("The newest cluster version that this binary knows", proto::ClusterVersion::NEWEST.0);
         self.number("binary_version", help, Kind::Gauge, newest.into());
+        let is_wrong = volumes.first().meta().clock_offset_ms().unsigned_abs() > proto::meta::CLOCK_TOLERANCE_MS;
+        let help = "1 while the wall clock is so far from the cluster's time that it is not used";
+        self.number("clock_wrong", help, Kind::Gauge, is_wrong.into());
         let help = "Disk space that writes may still use on the fullest volume; at 0 they are refused";
         self.number("disk_room_bytes", help, Kind::Gauge, disk_room(volumes));
         let failed = u64::from(volumes.iter().any(|volume| volume.failure().is_some()));

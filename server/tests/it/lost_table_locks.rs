@@ -68,7 +68,7 @@ async fn a_row_that_was_written_or_deleted_while_the_lock_was_gone_fails_the_com
                 writing(client, ROW, value).await.commit().await.expect("nothing keeps it out");
             };
             let outcome = commit_after_gap(client, lock, write).await;
-            assert!(matches!(outcome, Err(Error::TableLockLost)), "{lock:?} {value:?}: {outcome:?}");
+            assert!(matches!(outcome, Err(Error::LockLost)), "{lock:?} {value:?}: {outcome:?}");
         }
     }
 }
@@ -122,7 +122,7 @@ async fn the_intent_of_a_writer_that_has_lost_its_locks_fails_the_commit() {
 
     let mut migration = writing(client, ELSEWHERE, Some("made of the rows")).await;
     Lock::Exclusive.take(&mut migration).await;
-    assert!(matches!(migration.commit().await, Err(Error::TableLockLost)));
+    assert!(matches!(migration.commit().await, Err(Error::LockLost)));
     writer.commit().await.expect("the writer is not harmed");
 }
 

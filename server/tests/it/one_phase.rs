@@ -145,26 +145,41 @@ fn is_conflict(body: &response::Body) -> bool {
     matches!(body, response::Body::Failure(kv::Failure { kind: Some(failure::Kind::Conflict(_)) }))
 }
 
+/// Answers the tenure.
+pub(crate) async fn lock(fixture: &Fixture, txn: u64, name: &str) -> u64 {
+    let lock = kv::Lock { keys: vec![key(name)], mode: kv::LockMode::Update.into(), ..kv::Lock::default() };
+    match send(fixture, txn, &key(name), request::Body::Lock(lock)).await {
+        response::Body::Lock(granted) => granted.tenure,
+        other => panic!("{other:?}"),
+    }
+}
+
+/// As when their coordinators are taken for gone.
+fn lose_locks(fixture: &Fixture) {
+    fixture.volume.node().note_liveness(CoordinatorLiveness::default());
+}
+
 /// A leader that lost another one's locks knows nothing of this writer's: its row may have been locked again since.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_writer_whose_lock_is_lost_does_not_pass_its_next_holder() {
     let fixture = Fixture::new().await;
     let seen = committed(&commit(&fixture, "a", "1", false).await);
+    let tenure = lock(&fixture, TXN + 1, "a").await;
+    lose_locks(&fixture);
     let mut holder = fixture.client().begin(TxnOptions::default());
     holder.lock(&[key("a")], UPDATE).await.expect("nobody holds the lock");
-    let write =
-        kv::Write { key: key("a"), value: Some(Bytes::from_static(b"lost")), locked_version: seen.0, tenure: 0 };
+    let write = kv::Write { key: key("a"), value: Some(Bytes::from_static(b"lost")), locked_version: seen.0, tenure };
     let late = kv::Commit { writes: vec![write.clone()], ..kv::Commit::default() };
     let answer = send(&fixture, TXN + 1, &key("a"), request::Body::Commit(late.clone())).await;
     assert!(is_conflict(&answer), "{answer:?}");
     let prepare = kv::Prepare { writes: vec![write], primary: key("a"), is_primary: true, ..kv::Prepare::default() };
-    let answer = send(&fixture, TXN + 2, &key("a"), request::Body::Prepare(prepare)).await;
+    let answer = send(&fixture, TXN + 1, &key("a"), request::Body::Prepare(prepare)).await;
     assert!(is_conflict(&answer), "{answer:?}");
     holder.rollback().await;
-    let after = committed(&send(&fixture, TXN + 1, &key("a"), request::Body::Commit(late)).await);
-    assert!(after > seen, "what was refused has left no lock behind");
+    let answer = send(&fixture, TXN + 1, &key("a"), request::Body::Commit(late)).await;
+    assert!(is_conflict(&answer), "the row is as it was, but somebody else has had its lock: {answer:?}");
     let mut next = fixture.client().begin(TxnOptions::default());
-    next.lock(&[key("a")], UPDATE).await.expect("the commit has left no lock behind");
+    next.lock(&[key("a")], UPDATE).await.expect("what was refused has left no lock behind");
     next.rollback().await;
 }
 
@@ -173,55 +188,52 @@ async fn a_writer_whose_lock_is_lost_does_not_pass_its_next_holder() {
 async fn a_lock_that_was_lost_and_taken_again_does_not_cover_what_was_read_before() {
     let fixture = Fixture::new().await;
     let seen = committed(&commit(&fixture, "a", "1", false).await);
-    let between = kv::Write {
-        key: key("a"),
-        value: Some(Bytes::from_static(b"between")),
-        locked_version: seen.0,
-        ..kv::Write::default()
+    let write = |value: Option<&'static [u8]>, tenure| {
+        let write = kv::Write { key: key("a"), value: value.map(Bytes::from_static), locked_version: seen.0, tenure };
+        kv::Commit { writes: vec![write], ..kv::Commit::default() }
     };
-    let between = kv::Commit { writes: vec![between], ..kv::Commit::default() };
+    let stale = write(None, lock(&fixture, TXN + 2, "a").await);
+    lose_locks(&fixture);
+    let between = write(Some(b"between"), lock(&fixture, TXN + 1, "a").await);
     committed(&send(&fixture, TXN + 1, &key("a"), request::Body::Commit(between)).await);
-    let lock = kv::Lock { keys: vec![key("a")], mode: kv::LockMode::Update.into(), ..kv::Lock::default() };
-    let granted = send(&fixture, TXN + 2, &key("a"), request::Body::Lock(lock)).await;
-    assert!(matches!(granted, response::Body::Lock(_)), "{granted:?}");
-    let write = |tenure| kv::Write { key: key("a"), value: None, locked_version: seen.0, tenure };
-    let stale = kv::Commit { writes: vec![write(u64::MAX)], ..kv::Commit::default() };
+    lock(&fixture, TXN + 2, "a").await;
     let answer = send(&fixture, TXN + 2, &key("a"), request::Body::Commit(stale)).await;
     assert!(is_conflict(&answer), "{answer:?}");
     assert_eq!(all(fixture.client()).await, pairs(&[("a", "between")]));
 }
 
-/// What was only locked may have changed, too, and with it what the transaction's writes rest on.
+/// Whoever has only locked it in between has left no trace.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_key_that_was_locked_and_not_written_must_be_as_it_was() {
+async fn a_key_that_was_locked_and_not_written_must_have_been_locked_all_along() {
     let fixture = Fixture::new().await;
     let seen = committed(&commit(&fixture, "a", "1", false).await);
-    let validate = |version: Timestamp| {
-        let locked = kv::LockedKey { key: key("a"), locked_version: version.0, tenure: 0 };
-        request::Body::Validate(kv::Validate { locked: vec![locked], ..kv::Validate::default() })
-    };
-    let answer = send(&fixture, TXN + 1, &key("a"), validate(seen)).await;
+    let locked = kv::LockedKey { key: key("a"), locked_version: seen.0, tenure: lock(&fixture, TXN + 1, "a").await };
+    let validate = request::Body::Validate(kv::Validate { locked: vec![locked], ..kv::Validate::default() });
+    let answer = send(&fixture, TXN + 1, &key("a"), validate.clone()).await;
     assert!(matches!(answer, response::Body::Done(_)), "{answer:?}");
-    let release = request::Body::ReleaseLocks(kv::ReleaseLocks::default());
-    send(&fixture, TXN + 1, &key("a"), release).await;
-    let answer = send(&fixture, TXN + 2, &key("a"), validate(Timestamp(seen.0 - 1))).await;
-    assert!(is_conflict(&answer), "{answer:?}");
+    lose_locks(&fixture);
+    assert!(is_conflict(&send(&fixture, TXN + 1, &key("a"), validate.clone()).await));
+    lock(&fixture, TXN + 1, "a").await;
+    assert!(is_conflict(&send(&fixture, TXN + 1, &key("a"), validate).await));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_row_that_was_deleted_and_collected_since_its_lock_was_lost_has_changed() {
     let fixture = Fixture::new().await;
     let seen = committed(&commit(&fixture, "a", "1", false).await);
-    let write = |value: Option<&'static [u8]>, locked_version| {
-        let write = kv::Write { key: key("a"), value: value.map(Bytes::from_static), locked_version, tenure: 0 };
+    let write = |value: Option<&'static [u8]>, locked_version, tenure| {
+        let write = kv::Write { key: key("a"), value: value.map(Bytes::from_static), locked_version, tenure };
         request::Body::Commit(kv::Commit { writes: vec![write], ..kv::Commit::default() })
     };
-    let deleted = committed(&send(&fixture, TXN + 1, &key("a"), write(None, seen.0)).await);
+    let lost = lock(&fixture, TXN + 2, "a").await;
+    lose_locks(&fixture);
+    let tenure = lock(&fixture, TXN + 1, "a").await;
+    let deleted = committed(&send(&fixture, TXN + 1, &key("a"), write(None, seen.0, tenure)).await);
     fixture.volume.node().collect_garbage(deleted.next()).await;
     assert_eq!(fixture.versions(&key("a")), []);
-    let answer = send(&fixture, TXN + 2, &key("a"), write(Some(b"late"), seen.0)).await;
+    let answer = send(&fixture, TXN + 2, &key("a"), write(Some(b"late"), seen.0, lost)).await;
     assert!(is_conflict(&answer), "{answer:?}");
-    committed(&send(&fixture, TXN + 3, &key("a"), write(Some(b"new"), 0)).await);
+    committed(&send(&fixture, TXN + 3, &key("a"), write(Some(b"new"), 0, 0)).await);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -234,16 +246,7 @@ async fn a_lock_granted_again_after_it_was_taken_away_does_not_cover_what_was_re
         locked_version,
         tenure,
     };
-    let lock = |txn: TxnId| {
-        let lock = kv::Lock { keys: vec![key("a")], mode: kv::LockMode::Update.into(), ..kv::Lock::default() };
-        let (fixture, at) = (&fixture, key("a"));
-        async move {
-            match send(fixture, txn.0, &at, request::Body::Lock(lock)).await {
-                response::Body::Lock(granted) => granted.tenure,
-                other => panic!("{other:?}"),
-            }
-        }
-    };
+    let lock = |txn: TxnId| lock(&fixture, txn.0, "a");
     let (cut_off, other) = (life(1).txn(1), life(2).txn(1));
     let first = lock(cut_off).await;
     let mut liveness = CoordinatorLiveness::default();
@@ -296,12 +299,12 @@ async fn an_attempt_that_arrives_after_the_next_was_refused_changes_nothing() {
     txn.lock(&[key("a")], UPDATE).await.expect("the lock is granted");
     txn.put(key("a"), Bytes::from_static(b"late"));
     let error = txn.commit().await.expect_err("somebody else has locked the row");
-    assert!(matches!(error, Error::Conflict { .. }), "{error:?}");
+    assert!(matches!(error, Error::LockLost), "{error:?}");
     // The other one writes nothing.
     fixture.volume.node().note_liveness(CoordinatorLiveness::default());
     let request = kept.lock().take().expect("the first attempt");
     let answer = fixture.volume.node().execute(request).await.body.expect("an answer");
-    assert!(is_aborted(&answer), "{answer:?}");
+    assert!(is_conflict(&answer), "{answer:?}");
     assert_eq!(all(fixture.client()).await, pairs(&[]));
 }
 
@@ -336,7 +339,7 @@ async fn a_row_written_while_its_lock_was_lost_ends_the_transaction() {
     let mut txn = client.expect("the range map is read").begin(TxnOptions::default());
     txn.lock(&[key("a")], UPDATE).await.expect("nobody holds the lock");
     let error = txn.lock(&[key("a")], UPDATE).await.expect_err("somebody has written the row");
-    assert!(matches!(error, Error::Conflict { .. }), "{error:?}");
+    assert!(matches!(error, Error::LockLost), "{error:?}");
     txn.rollback().await;
 }
 

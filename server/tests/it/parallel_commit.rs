@@ -66,6 +66,10 @@ fn unanswered(kind: fn(String) -> failure::Kind) -> kv::Response {
 }
 
 impl Transport for Ruled {
+    fn others(&self) -> Vec<NodeId> {
+        vec![NodeId(1)]
+    }
+
     fn call<'a>(&'a self, _: NodeId, request: kv::Request) -> BoxFuture<'a, kv::Response> {
         Box::pin(async move {
             let body = request.body.as_ref().expect("a request has a body");

@@ -131,6 +131,10 @@ impl OtherShards for FinishingFirst {
         Box::pin(async { Ok(true) })
     }
 
+    fn has_ended(&self, txn: TxnId) -> BoxFuture<'_, bool> {
+        Box::pin(self.0.has_ended(txn))
+    }
+
     fn query(&self, query: kv::QueryTxn) -> BoxFuture<'_, Result<kv::TxnStatus, String>> {
         Box::pin(async move {
             let status = self.0.query_txn(query.clone()).await.expect("the record");

@@ -7,6 +7,7 @@ use proto::{
 };
 
 use crate::{
+    one_phase::lock,
     parallel_commit::{
         Fate, LONG_MS, NAMES, RuledClient, everywhere, is_prepare_of, prepared, stage_of, status, txn, until_resolved,
         value, writer,
@@ -79,8 +80,9 @@ async fn the_next_writer_of_a_marked_key_commits_above_its_reader() {
 
 /// A staged prepare that stores a lock on "c", of a transaction whose primary is "a".
 async fn stage_lock(fixture: &Fixture, begun: Timestamp, lives_ms: u64) -> response::Body {
+    let tenure = lock(fixture, txn(1), "c").await;
     let prepare = kv::Prepare {
-        locked: vec![kv::LockedKey { key: key("c"), ..kv::LockedKey::default() }],
+        locked: vec![kv::LockedKey { key: key("c"), tenure, ..kv::LockedKey::default() }],
         primary: key("a"),
         begun_ms: begun.millis(),
         expires_ms: begun.millis() + lives_ms,

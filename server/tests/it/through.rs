@@ -1,6 +1,8 @@
 //! The meta group as another client of the same process reaches it.
 
-use kv::{BoxFuture, Client, ClusterClient, MetaClient, Result};
+use std::time::Duration;
+
+use kv::{BoxFuture, Client, ClusterClient, LeaseHolder, MetaClient, Result};
 use proto::{
     CatalogVersion, ClusterVersion, Timestamp,
     meta::{RangeDescriptor, Ranges},
@@ -40,6 +42,22 @@ impl MetaClient for Through {
 
     fn bump_catalog(&self) -> BoxFuture<'_, Result<CatalogVersion>> {
         self.0.meta().bump_catalog()
+    }
+
+    fn lease(&self) -> Option<u64> {
+        self.0.meta().lease()
+    }
+
+    fn lease_overdue(&self) -> Option<Duration> {
+        self.0.meta().lease_overdue()
+    }
+
+    fn renew_lease(&self) -> BoxFuture<'_, Result<u64>> {
+        self.0.meta().renew_lease()
+    }
+
+    fn lease_holders(&self, silent: Vec<LeaseHolder>) -> BoxFuture<'_, Result<Vec<LeaseHolder>>> {
+        self.0.meta().lease_holders(silent)
     }
 
     fn ranges_since(&self, version: u64) -> BoxFuture<'_, Result<Ranges>> {

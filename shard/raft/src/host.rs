@@ -194,6 +194,11 @@ impl RaftHost {
         self.host.surroundings.blocking
     }
 
+    /// The clock of leases.
+    pub fn clock(&self) -> Arc<dyn crate::MonotonicClock> {
+        Arc::clone(&self.host.surroundings.clock)
+    }
+
     /// Groups that left something in the log, running or not.
     pub fn known_groups(&self) -> Vec<GroupId> {
         self.host.log.groups()

@@ -217,7 +217,10 @@ impl Inbox {
         let caught_up = view.last >= request.last.as_ref().map(decode_id);
         let fits = view.vote == followed && caught_up;
         if fits {
-            *self.replica.transfer_payload.lock() = Some((transfer.term, request.payload.clone()));
+            *self.replica.transfer_payload.lock() = view
+                .last
+                .map(|last| (transfer.term, last.index, request.payload.clone()))
+                .filter(|_| view.last == request.last.as_ref().map(decode_id));
         }
         let accepted = fits && self.elect(Some(transfer)).await?;
         Ok(TransferAnswer { accepted })

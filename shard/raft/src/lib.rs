@@ -49,5 +49,6 @@ pub use replica::Leadership;
 pub use salvage::{Replayed, sole_voter_bootstrap, sole_voter_position};
 pub use split_bootstrap::Written;
 pub use state_machine::{Capture, Fatal, StateMachine};
+pub use transfer::PAYLOAD_BYTES_MAX as TRANSFER_PAYLOAD_BYTES_MAX;
 pub use transport::{NoPeers, SNAPSHOT_CHUNK_BYTES, Transport, TransportError};
 pub use types::{Committed, bootstrap_position};

@@ -71,7 +71,7 @@ pub(crate) struct Replica {
     /// The snapshot that is being fetched.
     pub(crate) incoming: Mutex<Option<Incoming>>,
     /// What a leader left to this replica, and in which term.
-    pub(crate) transfer_payload: Mutex<Option<(u64, Bytes)>>,
+    pub(crate) transfer_payload: Mutex<Option<(u64, u64, Bytes)>>,
     pub(crate) tasks: Mutex<Vec<AbortHandle>>,
     /// When it last asked whether the leader still leads.
     pub(crate) asked_ns: AtomicU64,

@@ -137,12 +137,14 @@ pub(crate) struct AppliedTerms {
     pub(crate) newest: u64,
     /// Of the last one that is of another term. 0 if it was applied before this process began.
     pub(crate) before: u64,
+    /// The index of the first one of the newest term, if `before` is known.
+    pub(crate) first_index: u64,
 }
 
 impl AppliedTerms {
-    fn reach(&mut self, term: u64) {
+    fn reach(&mut self, term: u64, index: u64) {
         if self.newest != term {
-            *self = Self { newest: term, before: self.newest };
+            *self = Self { newest: term, before: self.newest, first_index: index };
         }
     }
 }
@@ -178,7 +180,7 @@ impl Driver {
         let durable = Some(applied.meta()).filter(|_| anew && last.is_some());
         let (applied, durable) = (Arc::new(Mutex::new(applied)), Arc::new(Mutex::new(durable)));
         let newest = last.map_or(0, |id| id.leader_id.term);
-        let applied_terms = Arc::new(watch::Sender::new(AppliedTerms { newest, before: 0 }));
+        let applied_terms = Arc::new(watch::Sender::new(AppliedTerms { newest, before: 0, first_index: 0 }));
         let flushed = Flushed::new(&host.log, group);
         let installing = Arc::default();
         Ok(Self { machine, applied, durable, flushes, host, group, applied_terms, flushed, installing })
@@ -192,7 +194,7 @@ impl Driver {
     fn note_terms(&self, ids: impl Iterator<Item = EntryId>) {
         self.applied_terms.send_if_modified(|known| {
             let before = *known;
-            ids.for_each(|id| known.reach(id.leader_id.term));
+            ids.for_each(|id| known.reach(id.leader_id.term, id.index));
             *known != before
         });
     }

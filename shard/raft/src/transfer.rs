@@ -4,8 +4,8 @@
 //! supports the leader's node. Its leave goes with the votes it asks for. If nothing comes of it, the leader takes the leave
 //! back and collects acceptance anew; a voter that has accepted the newer appends refuses the old leave.
 //!
-//! The leader may leave something to its successor (a payload) that is not in the log. It counts only if nobody has led in
-//! between. The leader may have gone on after a first attempt, though, and the payload be old: it is a hint.
+//! The leader may leave something to its successor (a payload) that is not in the log. It counts only if the successor's term begins
+//! right after the entry that was the last one then. So a leader that goes on after a failed attempt voids it by committing an entry.
 
 use std::time::Duration;
 
@@ -34,7 +34,7 @@ const CATCH_UP_ENTRIES: u64 = 64;
 /// How long the other one may take to begin its election.
 const ACCEPT_WAIT: Duration = Duration::from_millis(500);
 /// Longest payload: it goes in one message, while nobody serves.
-const PAYLOAD_BYTES_MAX: usize = 1 << 20;
+pub const PAYLOAD_BYTES_MAX: usize = 4 << 20;
 /// How long the election may take.
 const ELECTION_WAIT: Duration = Duration::from_millis(1500);
 
@@ -69,8 +69,9 @@ impl Group {
 
     /// What the last leader left to this replica, which leads in `term`. Once.
     pub fn take_transfer_payload(&self, term: u64) -> Option<Bytes> {
-        let (from, payload) = self.replica().transfer_payload.lock().take()?;
-        (self.led_before(term) == Some(from)).then_some(payload)
+        let (from, last_index, payload) = self.replica().transfer_payload.lock().take()?;
+        let first_index = self.replica().machine.applied_terms().borrow().first_index;
+        (self.led_before(term) == Some(from) && first_index == last_index + 1).then_some(payload)
     }
 
     /// The term of the last leader that could do anything before `term`, in which this replica leads. Whoever could has an

@@ -102,8 +102,6 @@ pub(super) fn absorb(left: &Shared, right: &Shared, mut range: kv::Range) -> Res
     left.collected.fetch_max(right.collected.load(Ordering::SeqCst), Ordering::SeqCst);
     left.latches.note_applied(right.latches.applied());
     left.histogram.append(&right.histogram);
-    // A lock on a key that was split off, led elsewhere and merged back would pass for one that was never lost.
-    left.locks.end_tenure();
     reload(left, &range.span.as_ref().map(inner_span).unwrap_or_default())?;
     left.set_range(range)?;
     left.range_changed.notify_one();

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use prost::Message;
 use proto::{
-    TxnId,
+    Timestamp, TxnId,
     kv::{self, response},
 };
 use raft::Fatal;
 use storage::{Cf, Span};
 
-use super::machine::{Run, Shared, done, fatal};
+use super::machine::{Effect, Run, Shared, done, fatal};
 use crate::local;
 
 impl Run<'_> {
@@ -22,6 +22,8 @@ impl Run<'_> {
             let kept = kv::KeptLock { primary, since_ts, mode: lock.mode, ..kv::KeptLock::default() };
             self.store_lock(TxnId(lock.txn), &lock.key, kept);
         }
+        let latch = command.locks.first().map(|lock| (TxnId(lock.txn), Timestamp(command.since_ts)));
+        latch.into_iter().for_each(|latch| self.after(Effect::Prepared(latch, Vec::new())));
         done()
     }
 

@@ -32,8 +32,8 @@ impl State {
                 return blockers;
             }
         }
-        let holders = entry.holders.iter().filter(|(holder, held)| *holder != txn && held.keeps_out(mode));
-        blockers.extend(holders.map(|(holder, _)| *holder));
+        let holders = entry.holders.iter().filter(|holder| holder.keeps_out(txn, mode));
+        blockers.extend(holders.map(|holder| holder.txn));
         blockers
     }
 
@@ -95,7 +95,7 @@ mod tests {
         };
         let Some(own) = entry.queue.iter().position(|waiter| waiter.txn == txn) else { return BTreeSet::new() };
         let ahead = entry.queue.range(..own).map(|waiter| (waiter.txn, waiter.mode));
-        let others = entry.holders.iter().copied().chain(ahead);
+        let others = entry.holders.iter().map(|holder| (holder.txn, holder.mode)).chain(ahead);
         let in_the_way = others.filter(|(other, mode)| *other != txn && mode.conflicts(entry.queue[own].mode));
         in_the_way.map(|(other, _)| other).collect()
     }

@@ -15,9 +15,11 @@
 //! * `holders` of one key are pairwise compatible.
 //! * A key without holders has no waiters and no entry.
 //! * `held[t]` lists exactly the keys that `t` holds, but for those [lent](Lent) to a request of its.
+//! * A lock keeps the *tenure* in which it was granted, also at a successor. Whenever a lock is taken from its holder, or others
+//!   may have granted its key, the table begins a tenure that no table has had. So a lock that has the tenure of its first grant
+//!   has been held ever since.
 //!
-//! The table lives in memory at the leader: a new leader starts without locks, or with those that the last one has left it,
-//! and commits check versions again.
+//! The table lives in memory at the leader: a new leader starts without locks, or with those that the last one has left it.
 
 mod beside;
 mod cycles;
@@ -25,7 +27,6 @@ mod lent;
 mod passing;
 mod state;
 mod table;
-mod tenures;
 mod transfer;
 mod wait;
 

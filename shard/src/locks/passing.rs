@@ -14,8 +14,7 @@ impl State {
         let Some(place) = self.waiting.get(&txn) else { return false };
         let Some(entry) = self.keys.get(&place.key) else { return false };
         let waiter = entry.queue.iter().find(|waiter| waiter.ticket == place.ticket);
-        let mut others = entry.holders.iter().filter(|(holder, _)| *holder != txn);
-        waiter.is_some_and(|waiter| others.all(|(_, mode)| !mode.conflicts(waiter.mode)))
+        waiter.is_some_and(|waiter| !entry.holders.iter().any(|holder| holder.conflicts(txn, waiter.mode)))
     }
 
     /// Grants what a transaction [may have](Self::may_pass) without waiting.
@@ -26,7 +25,7 @@ impl State {
         let Some(place) = self.waiting.remove(&txn) else { return false };
         let Some(entry) = self.keys.get_mut(&place.key) else { return false };
         let Some(position) = entry.queue.iter().position(|waiter| waiter.ticket == place.ticket) else { return false };
-        if entry.add(txn, entry.queue[position].mode) {
+        if entry.add(txn, entry.queue[position].mode, self.tenure) {
             self.held.entry(txn).or_default().push(place.key);
         }
         if let Some(waiter) = entry.queue.remove(position) {

@@ -26,14 +26,42 @@ pub(super) struct State {
     pub(super) behind_intents: AHashMap<TxnId, IntentWait>,
     /// Transactions that stand still while another one of their session waits.
     pub(super) beside: AHashMap<TxnId, Standstill>,
-    /// See [`tenures`](super::tenures).
-    pub(super) tenures: AHashMap<TxnId, SmallVec<[u64; 2]>>,
+    /// The newest request for locks of each transaction in `held`, by its sequence number.
+    pub(super) sequences: AHashMap<TxnId, u64>,
+    pub(super) tenure: Tenure,
     pub(super) next_ticket: u64,
+}
+
+/// Random, so that no two tables or lives of a process have one in common. Never 0.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Tenure(pub(super) u64);
+
+impl Default for Tenure {
+    fn default() -> Self {
+        Self(rand::random_range(1..=u64::MAX))
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Holder {
+    pub(super) txn: TxnId,
+    pub(super) mode: Mode,
+    pub(super) tenure: Tenure,
+}
+
+impl Holder {
+    pub(super) fn keeps_out(&self, txn: TxnId, mode: Mode) -> bool {
+        self.txn != txn && self.mode.keeps_out(mode)
+    }
+
+    pub(super) fn conflicts(&self, txn: TxnId, mode: Mode) -> bool {
+        self.txn != txn && self.mode.conflicts(mode)
+    }
 }
 
 #[derive(Default)]
 pub(super) struct Entry {
-    pub(super) holders: SmallVec<[(TxnId, Mode); 2]>,
+    pub(super) holders: SmallVec<[Holder; 1]>,
     pub(super) queue: VecDeque<Waiter>,
     /// Since the entry was made, a holder has had the mode that deleting the row takes.
     pub(super) had_key_writer: bool,
@@ -41,20 +69,28 @@ pub(super) struct Entry {
 
 impl Entry {
     /// Adds a holder or strengthens its lock. Answers whether it is new.
-    pub(super) fn add(&mut self, txn: TxnId, mode: Mode) -> bool {
+    pub(super) fn add(&mut self, txn: TxnId, mode: Mode, tenure: Tenure) -> bool {
         if mode == Mode::PROBE {
             return false;
         }
         self.had_key_writer |= mode == LockMode::Update.into();
-        let known = self.holders.iter_mut().find(|(holder, _)| *holder == txn);
+        let known = self.holder_mut(txn);
         let is_new = known.is_none();
         match known {
-            Some((_, held)) => *held = held.with(mode),
-            None => self.holders.push((txn, mode)),
+            Some(held) => held.mode = held.mode.with(mode),
+            None => self.holders.push(Holder { txn, mode, tenure }),
         }
-        let compatible = |a: &(TxnId, Mode)| self.holders.iter().all(|b| a.0 == b.0 || !a.1.conflicts(b.1));
+        let compatible = |a: &Holder| self.holders.iter().all(|b| !b.conflicts(a.txn, a.mode));
         debug_assert!(self.holders.iter().all(compatible), "the holders of a key do not conflict");
         is_new
+    }
+
+    pub(super) fn holder(&self, txn: TxnId) -> Option<&Holder> {
+        self.holders.iter().find(|holder| holder.txn == txn)
+    }
+
+    pub(super) fn holder_mut(&mut self, txn: TxnId) -> Option<&mut Holder> {
+        self.holders.iter_mut().find(|holder| holder.txn == txn)
     }
 }
 
@@ -104,7 +140,7 @@ pub(super) enum Answer {
 impl State {
     pub(super) fn request(&mut self, txn: TxnId, key: &Bytes, mode: Mode, may_wait: bool) -> Answer {
         let entry = self.keys.entry(key.clone()).or_default();
-        let held = entry.holders.iter().find(|(holder, _)| *holder == txn).map(|(_, held)| *held);
+        let held = entry.holder(txn).map(|held| held.mode);
         if held.is_some_and(|held| held.covers(mode)) {
             return Answer::Granted;
         }
@@ -117,12 +153,12 @@ impl State {
             (Some(_), _) | (_, Mode::PROBE) => (mode, 0),
             (None, _) => (mode, entry.queue.len()),
         };
-        let blocked_by_holder = entry.holders.iter().any(|other| other.0 != txn && other.1.keeps_out(mode));
+        let blocked_by_holder = entry.holders.iter().any(|other| other.keeps_out(txn, mode));
         let behind = || !mode.skips_queue() && entry.queue.range(..place).any(|waiter| waiter.mode.precedes(mode));
         if blocked_by_holder || behind() {
             return if may_wait { self.queue(txn, key, mode, place) } else { Answer::Busy };
         }
-        if entry.add(txn, mode) {
+        if entry.add(txn, mode, self.tenure) {
             self.held.entry(txn).or_default().push(key.clone());
         } else if entry.holders.is_empty() && entry.queue.is_empty() {
             self.keys.remove(key);
@@ -135,25 +171,33 @@ impl State {
         matches!(self.request(txn, &proto::table_prefix(key), mode.table_mode().into(), false), Answer::Granted)
     }
 
-    /// Grants row locks, and shared locks on their tables, as long as nothing is in the way: a conflicting lock or request,
-    /// or what makes `is_clear` say no of a key that is locked already. Answers how many keys are done.
+    /// Grants row locks, and shared locks on their tables, as long as nothing is in the way: a conflicting lock or request, or what
+    /// makes `is_clear` say no of a key. Answers the tenures of the keys that are done.
     pub(super) fn grant_rows(
         &mut self,
         txn: TxnId,
         keys: &[Bytes],
         mode: LockMode,
         is_clear: impl Fn(&Bytes) -> bool,
-    ) -> usize {
-        let mut table = None;
-        for (done, key) in keys.iter().enumerate() {
+    ) -> Vec<u64> {
+        let (mut table, mut tenures) = (None, Vec::with_capacity(keys.len()));
+        // Without locks of its own that are older, all have the present tenure.
+        let is_known = self.held.get(&txn).is_some_and(|held| !held.is_empty());
+        for key in keys {
             let prefix = table_part(key);
             let has_table = table == Some(prefix) || self.enter_table(txn, key, mode);
-            if !has_table || !matches!(self.request(txn, key, mode.into(), false), Answer::Granted) || !is_clear(key) {
-                return done;
+            if !has_table || !is_clear(key) || !matches!(self.request(txn, key, mode.into(), false), Answer::Granted) {
+                break;
             }
             table = Some(prefix);
+            let held = is_known.then(|| self.holder(txn, key)).flatten();
+            tenures.push(held.map_or(self.tenure, |held| held.tenure).0);
         }
-        keys.len()
+        tenures
+    }
+
+    pub(super) fn holder(&self, txn: TxnId, key: &[u8]) -> Option<&Holder> {
+        self.keys.get(key)?.holder(txn)
     }
 
     /// Locks keys that nobody has locked or waits for, without noting whose they are, and shares their tables for good. Answers
@@ -168,7 +212,9 @@ impl State {
             table = Some(prefix);
             match self.keys.entry(key.clone()) {
                 hash_map::Entry::Occupied(_) => return done,
-                hash_map::Entry::Vacant(free) => free.insert(Entry::default()).add(txn, LockMode::Update.into()),
+                hash_map::Entry::Vacant(free) => {
+                    free.insert(Entry::default()).add(txn, LockMode::Update.into(), self.tenure)
+                }
             };
         }
         keys.len()
@@ -201,14 +247,13 @@ impl State {
     pub(super) fn forget(&mut self, keys: &[Bytes]) {
         let mut holders = BTreeSet::new();
         for entry in keys.iter().filter_map(|key| self.keys.remove(key)).collect::<Vec<_>>() {
-            holders.extend(entry.holders.iter().map(|(holder, _)| *holder));
+            holders.extend(entry.holders.iter().map(|holder| holder.txn));
             for waiter in entry.queue {
                 self.stop_waiting(waiter.txn, waiter.ticket);
             }
         }
-        let Self { held, keys, tenures, .. } = self;
+        let Self { held, keys, .. } = self;
         for holder in holders {
-            tenures.remove(&holder);
             if let Some(held) = held.get_mut(&holder) {
                 held.retain(|key| keys.contains_key(key));
             }
@@ -218,7 +263,7 @@ impl State {
     /// Makes a transaction's lock no stronger than `mode`.
     pub(super) fn weaken(&mut self, txn: TxnId, key: &Bytes, mode: Mode) {
         let Some(entry) = self.keys.get_mut(key) else { return };
-        for (_, held) in entry.holders.iter_mut().filter(|(holder, _)| *holder == txn) {
+        if let Some(Holder { mode: held, .. }) = entry.holder_mut(txn) {
             *held = match (*held, mode) {
                 (Mode::Object(held), Mode::Object(kept)) => Mode::Object(held.without(held.without(kept))),
                 (held, _) if held.covers(mode) => mode,
@@ -234,8 +279,8 @@ impl State {
             return;
         }
         let Some(entry) = self.keys.get_mut(key) else { return };
-        let Some((holder, _)) = entry.holders.iter_mut().find(|(holder, _)| *holder == from) else { return };
-        *holder = new_owner;
+        let Some(holder) = entry.holder_mut(from) else { return };
+        holder.txn = new_owner;
         if let Some(held) = self.held.get_mut(&from) {
             held.retain(|held| held != key);
         }
@@ -243,7 +288,7 @@ impl State {
     }
 
     pub(super) fn release_all(&mut self, txn: TxnId) {
-        self.tenures.remove(&txn);
+        self.sequences.remove(&txn);
         for key in self.held.remove(&txn).unwrap_or_default() {
             self.drop_holder(txn, &key);
         }
@@ -251,7 +296,7 @@ impl State {
 
     pub(super) fn drop_holder(&mut self, txn: TxnId, key: &Bytes) {
         let Some(entry) = self.keys.get_mut(key) else { return };
-        entry.holders.retain(|(holder, _)| *holder != txn);
+        entry.holders.retain(|holder| holder.txn != txn);
         if !entry.queue.is_empty() {
             self.grant_next(key);
         } else if entry.holders.is_empty() {
@@ -266,7 +311,7 @@ impl State {
             let Some(entry) = self.keys.get_mut(key) else { return };
             while let Some(Waiter { txn, mode, .. }) = entry.queue.get(at)
                 && (passed.iter().any(|earlier| earlier.precedes(*mode))
-                    || entry.holders.iter().any(|(holder, held)| holder != txn && held.keeps_out(*mode)))
+                    || entry.holders.iter().any(|holder| holder.keeps_out(*txn, *mode)))
             {
                 if !passed.contains(mode) {
                     passed.push(*mode);
@@ -281,7 +326,7 @@ impl State {
                 return;
             };
             let (txn, mode) = (waiter.txn, waiter.mode);
-            if entry.add(txn, mode) {
+            if entry.add(txn, mode, self.tenure) {
                 self.held.entry(txn).or_default().push(key.clone());
             }
             self.stop_waiting(txn, waiter.ticket);

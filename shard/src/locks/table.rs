@@ -1,15 +1,12 @@
 //! Granting, queueing and releasing.
 
-use std::{
-    sync::atomic::{AtomicU64, Ordering},
-    time::Duration,
-};
+use std::time::Duration;
 
 use ahash::AHashSet;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use proto::{
-    TableMode, TxnId, is_in_table,
+    LockedObject, TableMode, TxnId, is_in_table,
     kv::{HeldLock, LockMode, LockWait},
     table_part,
 };
@@ -18,15 +15,13 @@ use tokio::{sync::oneshot, time::Instant};
 
 use super::{
     Mode,
-    state::{Answer, IntentWait, Place, State, Verdict},
+    state::{Answer, Holder, IntentWait, Place, State, Tenure, Verdict},
 };
 
 /// All locks of a node.
 #[derive(Default)]
 pub(crate) struct LockTable {
     pub(super) state: Mutex<State>,
-    /// How often locks were taken away; changed under the lock of `state`.
-    seizures: AtomicU64,
 }
 
 /// A wait that has lasted for a while.
@@ -54,15 +49,15 @@ impl LockTable {
         self.state.lock().request(txn, key, mode, may_wait)
     }
 
-    /// Takes row locks at once for as long as nothing is in the way, which may be what makes `is_clear` say no of a locked
-    /// key. Answers how many keys are done.
+    /// Takes row locks at once for as long as nothing is in the way, which may be what makes `is_clear` say no of a
+    /// key. Answers the tenures of the keys that are done.
     pub(crate) fn grant_rows(
         &self,
         txn: TxnId,
         keys: &[Bytes],
         mode: LockMode,
         is_clear: impl Fn(&Bytes) -> bool,
-    ) -> usize {
+    ) -> Vec<u64> {
         self.state.lock().grant_rows(txn, keys, mode, is_clear)
     }
 
@@ -81,10 +76,69 @@ impl LockTable {
         self.mode_of(txn, key).is_some_and(|mode| mode.covers(least.into()))
     }
 
+    /// The tenure of a transaction's lock on a key.
+    pub(crate) fn tenure_of(&self, txn: TxnId, key: &[u8]) -> Option<u64> {
+        self.state.lock().holder(txn, key).map(|held| held.tenure.0)
+    }
+
+    /// Notes a request for locks before they are granted.
+    pub(crate) fn note_request(&self, txn: TxnId, sequence: u64) {
+        if sequence != 0 {
+            let mut state = self.state.lock();
+            // Listed as an owner, so that the entry goes even if no lock is granted and the coordinator dies.
+            state.held.entry(txn).or_default();
+            let newest = state.sequences.entry(txn).or_default();
+            *newest = sequence.max(*newest);
+        }
+    }
+
+    /// Releases locks, or leaves no more than `kept` of them, unless a later request than that of `sequence` has come: it may have
+    /// been for these.
+    pub(crate) fn give_back(&self, (txn, sequence): (TxnId, u64), keys: &[Bytes], kept: Option<Mode>) {
+        let mut state = self.state.lock();
+        if sequence != 0 && state.sequences.get(&txn).is_some_and(|newest| *newest > sequence) {
+            return;
+        }
+        if let Some(mode) = kept {
+            return keys.iter().for_each(|key| state.weaken(txn, key, mode));
+        }
+        let doomed: AHashSet<&Bytes> = keys.iter().collect();
+        if let Some(held) = state.held.get_mut(&txn) {
+            held.retain(|key| !doomed.contains(key));
+        }
+        keys.iter().for_each(|key| state.drop_holder(txn, key));
+    }
+
+    /// The locks on relations in a span that close the fast path, held or waited for; of one transaction, or of all.
+    pub(crate) fn strong_locks(&self, span: &Span, of: Option<TxnId>) -> Vec<HeldLock> {
+        let (state, mut found) = (self.state.lock(), Vec::new());
+        let keys: Vec<&Bytes> = match of {
+            Some(txn) => {
+                state.held.get(&txn).into_iter().flatten().chain(state.waiting.get(&txn).map(|at| &at.key)).collect()
+            }
+            None => state.keys.keys().collect(),
+        };
+        for key in sorted(keys.into_iter().filter(|key| span.contains(key)).collect()) {
+            let Some((object, entry)) = LockedObject::from_key(key).zip(state.keys.get(key)) else { continue };
+            let holders = entry.holders.iter().map(|holder| (holder.txn, holder.mode));
+            for (txn, mode) in holders.chain(entry.queue.iter().map(|waiter| (waiter.txn, waiter.mode))) {
+                if of.is_none_or(|of| of == txn) && matches!(mode, Mode::Object(modes) if object.is_strong(modes)) {
+                    found.push(HeldLock { key: key.clone(), txn: txn.0, mode: mode.code(), tenure: 0 });
+                }
+            }
+        }
+        found
+    }
+
+    /// Whether a row in a span is locked or waited for.
+    pub(crate) fn has_rows_in(&self, span: &Span) -> bool {
+        self.state.lock().keys.keys().any(|key| is_in_table(key) && span.contains(key))
+    }
+
     /// How many of the first keys other transactions hold against a mode.
     pub(crate) fn count_locked(&self, txn: TxnId, keys: &[Bytes], mode: LockMode) -> usize {
         let state = self.state.lock();
-        let keeps_out = |(holder, held): &(TxnId, Mode)| *holder != txn && held.keeps_out(mode.into());
+        let keeps_out = |holder: &Holder| holder.keeps_out(txn, mode.into());
         keys.iter().map_while(|key| state.keys.get(key)).take_while(|entry| entry.holders.iter().any(keeps_out)).count()
     }
 
@@ -94,20 +148,8 @@ impl LockTable {
     }
 
     /// How strongly a transaction has locked a key.
-    pub(super) fn mode_of(&self, txn: TxnId, key: &[u8]) -> Option<Mode> {
-        let state = self.state.lock();
-        let holders = &state.keys.get(key)?.holders;
-        holders.iter().find(|(holder, _)| *holder == txn).map(|(_, mode)| *mode)
-    }
-
-    /// Locks held on such keys.
-    pub(super) fn held_where(&self, wanted: impl Fn(&Bytes) -> bool) -> Vec<(Bytes, TxnId, Mode)> {
-        let state = self.state.lock();
-        let entries = state.keys.iter().filter(|(key, _)| wanted(key));
-        let held = entries.flat_map(|(key, entry)| entry.holders.iter().map(|(txn, mode)| (key.clone(), *txn, *mode)));
-        let mut held: Vec<(Bytes, TxnId, Mode)> = held.collect();
-        held.sort_unstable_by(|a, b| (&a.0, a.1).cmp(&(&b.0, b.1)));
-        held
+    pub(crate) fn mode_of(&self, txn: TxnId, key: &[u8]) -> Option<Mode> {
+        self.state.lock().holder(txn, key).map(|held| held.mode)
     }
 
     /// Every transaction that holds a lock.
@@ -169,7 +211,7 @@ impl LockTable {
         let behind = state.behind_intents.keys().map(|txn| (*txn, None));
         let object = |place: &Place| {
             let waiter = state.keys.get(&place.key)?.queue.iter().find(|waiter| waiter.ticket == place.ticket)?;
-            let lock = HeldLock { key: place.key.clone(), txn: waiter.txn.0, mode: waiter.mode.code() };
+            let lock = HeldLock { key: place.key.clone(), txn: waiter.txn.0, mode: waiter.mode.code(), tenure: 0 };
             matches!(waiter.mode, Mode::Object(_)).then_some(lock)
         };
         let shown = |(txn, place): (TxnId, Option<&Place>)| {
@@ -205,21 +247,8 @@ impl LockTable {
 
     /// Releases some of a transaction's locks.
     pub(crate) fn release(&self, txn: TxnId, keys: &[Bytes]) {
-        let mut state = self.state.lock();
-        let doomed: AHashSet<&Bytes> = keys.iter().collect();
-        if let Some(held) = state.held.get_mut(&txn) {
-            held.retain(|key| !doomed.contains(key));
-        }
-        for key in keys {
-            state.drop_holder(txn, key);
-        }
-    }
-
-    /// Leaves a transaction no more than `mode` on keys that it has locked.
-    pub(crate) fn weaken(&self, txn: TxnId, keys: &[Bytes], mode: Mode) {
-        let mut state = self.state.lock();
-        for key in keys {
-            state.weaken(txn, key, mode);
+        if !keys.is_empty() {
+            self.give_back((txn, 0), keys, None);
         }
     }
 
@@ -241,13 +270,13 @@ impl LockTable {
         self.state.lock().release_all(txn);
     }
 
-    /// Forgets the row locks of a span, granted or not: this node does not lead there any more. Who waits for one is told
+    /// Forgets the row locks of a span, granted or not: another node may have led there since. Who waits for one is told
     /// so. Table locks stay until their transactions end: other shards of the table may still be led here.
     pub(crate) fn forget_rows(&self, span: &Span) {
         let mut state = self.state.lock();
         let concerned = |key: &Bytes| is_in_table(key) && span.contains(key);
         let doomed = sorted(state.keys.keys().filter(|key| concerned(key)).cloned().collect());
-        self.seizures.fetch_add(u64::from(!doomed.is_empty()), Ordering::SeqCst);
+        state.tenure = Tenure::default();
         state.forget(&doomed);
     }
 
@@ -271,35 +300,62 @@ impl LockTable {
     pub(crate) fn release_where(&self, is_over: impl Fn(TxnId) -> bool) -> usize {
         let mut state = self.state.lock();
         let over = sorted(state.held.keys().copied().filter(|txn| is_over(*txn)).collect());
-        self.seizures.fetch_add(u64::from(!over.is_empty()), Ordering::SeqCst);
+        if !over.is_empty() {
+            state.tenure = Tenure::default();
+        }
         over.iter().for_each(|txn| state.release_all(*txn));
         over.len()
-    }
-
-    /// Has every lock that was granted so far checked at its commit, as if it might have been taken away.
-    pub(crate) fn end_tenure(&self) {
-        let _state = self.state.lock();
-        self.seizures.fetch_add(1, Ordering::SeqCst);
-    }
-
-    /// How often locks were taken away from transactions, which may not know and come back. Read before a lock is asked
-    /// for, the same number later says that it was held since, if it is held then.
-    pub(crate) fn seizures(&self) -> u64 {
-        self.seizures.load(Ordering::SeqCst)
     }
 
     /// Whether another transaction keeps everybody from locking the rows of a key's table in this mode.
     pub(crate) fn is_table_locked_against(&self, txn: TxnId, key: &[u8], wanted: LockMode) -> bool {
         let state = self.state.lock();
         let entry = state.keys.get(table_part(key));
-        entry.is_some_and(|entry| {
-            entry.holders.iter().any(|(holder, mode)| *holder != txn && mode.conflicts(wanted.table_mode().into()))
-        })
+        entry.is_some_and(|entry| entry.holders.iter().any(|holder| holder.conflicts(txn, wanted.table_mode().into())))
     }
 
     /// Keys locked and requests waiting.
     pub(crate) fn counts(&self) -> (usize, usize) {
         let state = self.state.lock();
         (state.keys.len(), state.waiting.len())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn lock(table: &LockTable, txn: u64, key: &'static str, mode: LockMode) -> Option<u64> {
+        table.grant_rows(TxnId(txn), &[Bytes::from(key)], mode, |_| true).pop()
+    }
+
+    #[test]
+    fn a_lock_keeps_its_tenure_until_it_is_lost() {
+        let losses: [fn(&LockTable); 2] = [
+            |table| table.forget_rows(&Span::new("tab1", "tab2")),
+            |table| assert_eq!(table.release_where(|txn| txn == TxnId(1)), 1),
+        ];
+        for lose in losses {
+            let table = LockTable::default();
+            let [first, other] =
+                [(1, "tab1row1"), (2, "tab2row1")].map(|(txn, key)| lock(&table, txn, key, LockMode::KeyShare));
+            lose(&table);
+            assert_eq!(table.tenure_of(TxnId(1), b"tab1row1"), None);
+            assert!(lock(&table, 1, "tab1row1", LockMode::KeyShare).is_some_and(|again| Some(again) != first));
+            assert_eq!(lock(&table, 2, "tab2row1", LockMode::Update), other);
+        }
+    }
+
+    #[test]
+    fn a_release_that_a_request_has_overtaken_is_ignored() {
+        let (table, keys) = (LockTable::default(), [Bytes::from("tab1row1")]);
+        table.note_request(TxnId(1), 2);
+        lock(&table, 1, "tab1row1", LockMode::Update);
+        for kept in [Some(LockMode::KeyShare.into()), None] {
+            table.give_back((TxnId(1), 1), &keys, kept);
+            assert!(table.holds(TxnId(1), &keys[0], LockMode::Update));
+        }
+        table.give_back((TxnId(1), 2), &keys, None);
+        assert!(lock(&table, 2, "tab1row1", LockMode::Update).is_some());
     }
 }

@@ -1,7 +1,6 @@
-//! Locks on their way to the next leader.
-//!
-//! They spare transactions a conflict when the lead is handed over in order. Commits rely on nothing here: what was locked in
-//! another tenure is checked again.
+//! Locks on their way to the next leader. They keep their tenures, so a handover aborts nobody.
+
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use prost::Message;
@@ -11,43 +10,68 @@ use proto::{
 };
 use storage::Span;
 
-use super::{Mode, table::LockTable};
+use super::{
+    Mode,
+    state::{Answer, Tenure},
+    table::LockTable,
+};
 
-/// Locks that are left to a successor. With more, it begins without any.
-const LOCKS_MAX: usize = 16 << 10;
+/// The locks of a span, encoded for a successor.
+pub(crate) struct Exported {
+    pub(crate) payload: Bytes,
+    /// Otherwise the transactions with the most locks are left out.
+    pub(crate) is_whole: bool,
+}
 
 impl LockTable {
-    /// Everything that is locked in a span, and its tables. Nothing if that is too much.
-    pub(crate) fn export(&self, span: &Span) -> Bytes {
-        let held = self.held_where(|key| concerns(span, key));
-        if held.len() > LOCKS_MAX {
-            return Bytes::new();
+    /// Everything that is locked in a span, and its tables, as far as it fits into so many bytes.
+    pub(crate) fn export(&self, span: &Span, bytes_max: usize) -> Exported {
+        let mut by_txn: BTreeMap<TxnId, kv::HeldLocks> = BTreeMap::new();
+        for (key, entry) in self.state.lock().keys.iter().filter(|(key, _)| concerns(span, key)) {
+            for held in &entry.holders {
+                let (txn, mode, tenure) = (held.txn.0, held.mode.code(), held.tenure.0);
+                by_txn.entry(held.txn).or_default().locks.push(kv::HeldLock { key: key.clone(), txn, mode, tenure });
+            }
         }
-        let lock = |(key, txn, mode): (Bytes, TxnId, Mode)| kv::HeldLock { key, txn: txn.0, mode: mode.code() };
-        kv::TransferredLocks { locks: held.into_iter().map(lock).collect() }.encode_to_vec().into()
+        let mut of_txns: Vec<kv::HeldLocks> = by_txn.into_values().collect();
+        of_txns.sort_by_key(|held| held.locks.len());
+        // Messages that follow each other are read as one.
+        let mut payload = Vec::new();
+        for mut held in of_txns {
+            if payload.len() + held.encoded_len() > bytes_max {
+                return Exported { payload: payload.into(), is_whole: false };
+            }
+            held.locks.sort_unstable_by(|a, b| a.key.cmp(&b.key));
+            payload.extend(held.encode_to_vec());
+        }
+        Exported { payload: payload.into(), is_whole: true }
     }
 
     /// Takes over what the last leader has left. What somebody else holds here by now is left out.
     pub(crate) fn inherit(&self, transferred: &Bytes) {
-        let Ok(transferred) = kv::TransferredLocks::decode(&transferred[..]) else { return };
+        let Ok(transferred) = kv::HeldLocks::decode(&transferred[..]) else { return };
         let (rows, tables): (Vec<_>, Vec<_>) = transferred.locks.into_iter().partition(|lock| is_in_table(&lock.key));
         for lock in tables.into_iter().chain(rows) {
             if let Some(mode) = Mode::from_code(lock.mode) {
-                self.inherit_one(TxnId(lock.txn), &lock.key, mode);
+                // A binary below cluster version 4 names no tenure.
+                self.inherit_one(TxnId(lock.txn), &lock.key, mode, (lock.tenure != 0).then_some(Tenure(lock.tenure)));
             }
         }
     }
 
     /// Takes a lock that stood already, unless somebody else has it by now.
-    fn inherit_one(&self, txn: TxnId, key: &Bytes, mode: Mode) {
+    fn inherit_one(&self, txn: TxnId, key: &Bytes, mode: Mode, tenure: Option<Tenure>) {
         let mut state = self.state.lock();
         if let Mode::Row(mode) = mode
             && !state.enter_table(txn, key, mode)
         {
             return;
         }
-        // Busy: whoever has been quicker keeps it.
-        let _granted = state.request(txn, key, mode, false);
+        if matches!(state.request(txn, key, mode, false), Answer::Granted)
+            && let Some((tenure, held)) = tenure.zip(state.keys.get_mut(key).and_then(|entry| entry.holder_mut(txn)))
+        {
+            held.tenure = tenure;
+        }
     }
 }
 
@@ -63,8 +87,8 @@ impl LockTable {
     /// Takes a lock that was [secured](Self::secure) under another leader.
     pub(crate) fn take_secured(&self, txn: TxnId, key: &Bytes, code: u32) {
         match Mode::from_code(code) {
-            Some(mode @ Mode::Table(_)) => self.inherit_one(txn, &proto::table_prefix(key), mode),
-            Some(mode) => self.inherit_one(txn, key, mode),
+            Some(mode @ Mode::Table(_)) => self.inherit_one(txn, &proto::table_prefix(key), mode, None),
+            Some(mode) => self.inherit_one(txn, key, mode, None),
             None => {}
         }
     }
@@ -82,7 +106,6 @@ fn concerns(span: &Span, key: &Bytes) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::locks::state::Answer;
 
     fn key(name: &'static str) -> Bytes {
         Bytes::from_static(name.as_bytes())
@@ -102,7 +125,8 @@ mod tests {
             assert!(matches!(leader.request(txn, &key(name), mode, false), Answer::Granted));
         }
         let successor = LockTable::default();
-        successor.inherit(&leader.export(&Span::new("tab1row1", "tab1row9")));
+        successor.inherit(&leader.export(&Span::new("tab1row1", "tab1row9"), usize::MAX).payload);
+        assert_eq!(successor.tenure_of(TxnId(1), b"tab1row1"), leader.tenure_of(TxnId(1), b"tab1row1"));
         assert!(successor.holds(TxnId(1), b"tab1row1", LockMode::Update));
         assert!(successor.holds(TxnId(2), b"tab1row1x", LockMode::KeyShare));
         assert!(successor.holds(TxnId(2), b"tab1", TableMode::Locking), "a row's lock comes with one on its table");
@@ -110,10 +134,14 @@ mod tests {
         assert!(!successor.holds(TxnId(3), b"tab2", TableMode::Exclusive), "another table's");
         let all = LockTable::default();
         assert!(matches!(all.request(TxnId(9), &key("tab1row9"), LockMode::Update.into(), false), Answer::Granted));
-        all.inherit(&leader.export(&Span::default()));
+        all.inherit(&leader.export(&Span::default(), usize::MAX).payload);
         assert!(all.holds(TxnId(3), b"tab2", TableMode::Exclusive));
         assert!(!all.holds(TxnId(1), b"tab1row9", LockMode::Update), "somebody was quicker");
         all.inherit(&Bytes::from_static(b"\xff garbage"));
+
+        let (part, cramped) = (leader.export(&Span::default(), 100), LockTable::default());
+        cramped.inherit(&part.payload);
+        assert!(!part.is_whole && cramped.owners() == [TxnId(2), TxnId(3)], "whole transactions, the smallest first");
     }
 
     #[test]

@@ -213,7 +213,7 @@ mod tests {
     async fn a_weakened_lock_lets_sharers_in_and_writers_wait() {
         let table = LockTable::default();
         table.lock(TxnId(1), &key("a"), LockMode::Update.into(), BLOCK).await.expect("free");
-        table.weaken(TxnId(1), &[key("a"), key("b")], LockMode::Share.into());
+        table.give_back((TxnId(1), 0), &[key("a"), key("b")], Some(LockMode::Share.into()));
         assert!(!table.holds(TxnId(1), b"a", LockMode::Update) && table.holds(TxnId(1), b"a", LockMode::Share));
         table.lock(TxnId(2), &key("a"), LockMode::Share.into(), NOWAIT).await.expect("shared");
         assert_eq!(table.lock(TxnId(3), &key("a"), LockMode::Update.into(), NOWAIT).await, Err(Refusal::Busy));
@@ -255,11 +255,12 @@ mod tests {
         let table = LockTable::default();
         let rows = ["tab1row1", "tab1row2", "tab1row3", "tab2row1"].map(key);
         let clear = |_: &Bytes| true;
-        assert_eq!(table.grant_rows(TxnId(1), &rows[2..3], LockMode::Update, clear), 1);
-        assert_eq!(table.grant_rows(TxnId(2), &rows, LockMode::Update, clear), 2);
+        assert_eq!(table.grant_rows(TxnId(1), &rows[2..3], LockMode::Update, clear).len(), 1);
+        assert_eq!(table.grant_rows(TxnId(2), &rows, LockMode::Update, clear).len(), 2);
         assert!(!table.holds(TxnId(2), &rows[2], LockMode::KeyShare));
-        assert_eq!(table.grant_rows(TxnId(3), &rows[3..], LockMode::Update, |key| *key != rows[3]), 0);
-        assert!(table.holds(TxnId(3), &rows[3], LockMode::Update), "an intent is waited for under the lock");
+        assert_eq!(table.grant_rows(TxnId(3), &rows[3..], LockMode::Update, |key| *key != rows[3]).len(), 0);
+        assert!(!table.holds(TxnId(3), &rows[3], LockMode::Update), "an intent is waited for without the lock");
+        assert_eq!(table.grant_rows(TxnId(3), &rows[3..], LockMode::Update, clear).len(), 1);
         table.forget_rows(&Span::new("tab1", "tab2"));
         assert!(
             !table.holds(TxnId(2), &rows[0], LockMode::KeyShare) && table.holds(TxnId(3), &rows[3], LockMode::Update)

@@ -1,9 +1,32 @@
-//! The time of day, for statements and their statistics.
+//! The time of day, for statements and their statistics: the wall clock, or the cluster's time while that clock is off.
 
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::{
+    sync::{
+        LazyLock,
+        atomic::{AtomicI64, Ordering},
+    },
+    time::{Instant, SystemTime, UNIX_EPOCH},
+};
+
+use proto::meta::CLOCK_TOLERANCE_MS;
+
+static STARTED: LazyLock<Instant> = LazyLock::new(Instant::now);
+/// The cluster's time at [`STARTED`]; 0 while it is unknown.
+static BASE_MICROS: AtomicI64 = AtomicI64::new(0);
+
+fn uptime_micros() -> i64 {
+    i64::try_from(STARTED.elapsed().as_micros()).unwrap_or(i64::MAX)
+}
+
+/// Takes note of the cluster's time.
+pub fn follow(now_ms: u64) {
+    BASE_MICROS.store(now_ms.saturating_mul(1000).cast_signed() - uptime_micros(), Ordering::Relaxed);
+}
 
 /// Microseconds since 1970.
 pub fn micros_now() -> i64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(since.as_micros()).unwrap_or(i64::MAX)
+    let own = i64::try_from(since.as_micros()).unwrap_or(i64::MAX);
+    let agreed = Some(BASE_MICROS.load(Ordering::Relaxed)).filter(|base| *base != 0).map(|base| base + uptime_micros());
+    agreed.filter(|agreed| agreed.abs_diff(own) > CLOCK_TOLERANCE_MS * 1000).unwrap_or(own)
 }

@@ -199,6 +199,11 @@ impl Catalog {
         self.schema_of(*self.schemas.get(crate::rights::kept_schema_name(name))?)
     }
 
+    /// Whether a schema holds the temporary relations of a session.
+    pub fn is_temporary_schema(&self, oid: Oid) -> bool {
+        self.schema_name(oid).is_some_and(|name| name.starts_with(crate::temporary::TEMP_SCHEMA_PREFIX))
+    }
+
     /// Name of the schema with this OID.
     pub fn schema_name(&self, oid: Oid) -> Option<&str> {
         match self.objects.get(&oid) {

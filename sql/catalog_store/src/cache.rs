@@ -1,7 +1,7 @@
 //! The newest catalog of every database, read again when meta's number has grown.
 
 use std::{
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
     time::{Duration, Instant},
 };
 
@@ -75,16 +75,35 @@ impl Cache {
 
     /// Whether a snapshot is the newest. For one with uncommitted changes the answer is no.
     pub fn is_current(&self, snapshot: &Snapshot) -> bool {
-        snapshot.stable && snapshot.version == self.client.catalog_version().0
+        self.client.held_epoch().is_some() && self.is_newest_known(snapshot)
+    }
+
+    /// The same by what this node has heard, which without its lease may not be all.
+    pub fn is_newest_known(&self, snapshot: &Snapshot) -> bool {
+        let (known, heard) = (CatalogVersion(snapshot.version.load(Ordering::Acquire)), self.client.catalog_version());
+        if !snapshot.stable || known == heard {
+            return snapshot.stable;
+        }
+        let is_spared = self.client.catalog_changes().spare(snapshot.database.oid.0, known, heard);
+        if is_spared {
+            snapshot.version.fetch_max(heard.0, Ordering::AcqRel);
+        }
+        is_spared
     }
 
     /// The newest catalog of a database.
     pub async fn get(&self, database: Oid) -> SqlResult<Arc<Snapshot>> {
-        let loaded = self.newest().await?;
-        match loaded.databases.get(database) {
-            Some(snapshot) => Ok(Arc::clone(snapshot)),
-            None => Err(SqlError::new(SqlState::InvalidCatalogName, "the database was dropped")),
+        self.client.lease_epoch().await?;
+        self.get_known(database).await
+    }
+
+    /// The same by what this node has heard.
+    pub async fn get_known(&self, database: Oid) -> SqlResult<Arc<Snapshot>> {
+        if let Some(snapshot) = self.loaded.load().databases.get(database).filter(|known| self.is_newest_known(known)) {
+            return Ok(Arc::clone(snapshot));
         }
+        let dropped = || SqlError::new(SqlState::InvalidCatalogName, "the database was dropped");
+        self.known().await?.databases.get(database).cloned().ok_or_else(dropped)
     }
 
     /// The version of the last change that has committed. The one that was announced last may still be on its way.
@@ -96,7 +115,7 @@ impl Cache {
     /// The newest catalog stands for this timestamp, and for later ones until it changes.
     #[boxed::future]
     pub async fn read_at(&self) -> SqlResult<Timestamp> {
-        Ok(self.newest().await?.read_at)
+        Ok(self.known().await?.read_at)
     }
 
     /// The catalog of a database as a transaction of the past sees it, with the privileges of now; `None` if it is the present one.
@@ -107,7 +126,7 @@ impl Cache {
         snapshot: Timestamp,
         txn: &mut kv::Txn,
     ) -> SqlResult<Option<Arc<Snapshot>>> {
-        let present = self.newest().await?;
+        let present = self.known().await?;
         if present.stable && present.read_at <= snapshot {
             return Ok(None);
         }
@@ -138,7 +157,7 @@ impl Cache {
     #[boxed::future]
     pub async fn merge(&self, past: &Arc<Snapshot>) -> SqlResult<Arc<Snapshot>> {
         let stored = Arc::clone(past.merged.as_ref().map_or(past, |merged| &merged.stored));
-        let present = self.get(stored.database.oid).await?;
+        let present = self.get_known(stored.database.oid).await?;
         let is_it = |known: &Arc<Snapshot>| {
             let merged = known.merged.as_ref();
             merged.is_some_and(|merged| Arc::ptr_eq(&merged.stored, &stored) && Arc::ptr_eq(&merged.present, &present))
@@ -207,7 +226,7 @@ impl Cache {
                 // The next statement reads them back, and fails with this.
                 Err(error) => return tracing::error!(%error, "a descriptor that was just committed cannot be read"),
             };
-            let (row, databases) = (version.0, known.databases.changed(objects, version.0, true));
+            let (row, databases) = (version.0, known.databases.changed(objects, version.0, |_| true));
             self.loaded.store(Arc::new(Loaded {
                 version: row,
                 stable: true,
@@ -220,6 +239,11 @@ impl Cache {
     }
 
     async fn newest(&self) -> SqlResult<Arc<Loaded>> {
+        self.client.lease_epoch().await?;
+        self.known().await
+    }
+
+    async fn known(&self) -> SqlResult<Arc<Loaded>> {
         let loaded = self.loaded.load_full();
         if loaded.stable && loaded.version == self.client.catalog_version().0 {
             return Ok(loaded);
@@ -297,7 +321,9 @@ async fn read_changed(
     let ids: Vec<Id> = changed.into_iter().collect();
     let keys: Vec<Bytes> = ids.iter().map(|(owner, oid)| keys::descriptor_key(*owner, *oid)).collect();
     let stored = if keys.is_empty() { Vec::new() } else { txn.get(&keys).await? };
-    Ok(Some(known.databases.changed(decode_all(ids.into_iter().zip(stored))?, version, stable)))
+    let changes = txn.client().catalog_changes();
+    let is_stable = |database: Oid| stable || changes.spare(database.0, CatalogVersion(row), CatalogVersion(version));
+    Ok(Some(known.databases.changed(decode_all(ids.into_iter().zip(stored))?, version, is_stable)))
 }
 
 fn decode_all(stored: impl IntoIterator<Item = (Id, Option<Bytes>)>) -> SqlResult<Vec<(Id, Option<Descriptor>)>> {
@@ -314,7 +340,7 @@ async fn read_all(txn: &mut kv::Txn, version: u64, stable: bool) -> SqlResult<Da
         };
         objects.push((id, Some(codec::decode(&value)?)));
     }
-    Ok(Databases::none().changed(objects, version, stable))
+    Ok(Databases::none().changed(objects, version, |_| stable))
 }
 
 /// The stored form of the version row.

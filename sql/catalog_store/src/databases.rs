@@ -3,7 +3,13 @@
 //! A database's catalog has what all share, such as roles and databases, and its own objects. A change costs what it touches, and
 //! the catalogs after it have everything else in common with those before: plans and sessions keep old ones for a while.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+};
 
 use catalog::{Catalog, Descriptor};
 use types::Oid;
@@ -40,8 +46,14 @@ impl Databases {
         &self.shared
     }
 
-    /// The catalogs of a later version, in which these objects are other ones, or gone.
-    pub(crate) fn changed(&self, objects: Vec<(Id, Option<Descriptor>)>, version: u64, stable: bool) -> Self {
+    /// The catalogs of a later version, in which these objects are other ones, or gone. A database that they do not concern keeps its
+    /// snapshot, and so its plans. `is_stable` tells whether a database has all that the version changes.
+    pub(crate) fn changed(
+        &self,
+        objects: Vec<(Id, Option<Descriptor>)>,
+        version: u64,
+        is_stable: impl Fn(Oid) -> bool,
+    ) -> Self {
         let mut by_owner: BTreeMap<Oid, Objects> = BTreeMap::new();
         for ((owner, oid), object) in objects {
             by_owner.entry(owner).or_default().push((oid, object));
@@ -50,6 +62,12 @@ impl Databases {
         let shared = with(self.shared.clone(), of(Oid::INVALID));
         let snapshot = |object: &Descriptor| {
             let Descriptor::Database(database) = object else { return None };
+            let stable = is_stable(database.oid);
+            let is_untouched = of(Oid::INVALID).chain(of(database.oid)).next().is_none();
+            if let Some(known) = self.get(database.oid).filter(|known| is_untouched && known.stable && stable) {
+                known.version.fetch_max(version, Ordering::AcqRel);
+                return Some((database.oid, Arc::clone(known)));
+            }
             let catalog = match self.get(database.oid) {
                 Some(known) => with(Catalog::clone(&known.catalog), of(Oid::INVALID).chain(of(database.oid))),
                 None => with(shared.in_database(database.oid), of(database.oid)),
@@ -57,7 +75,7 @@ impl Databases {
             let snapshot = Snapshot {
                 catalog: Arc::new(catalog),
                 database: Arc::clone(database),
-                version,
+                version: Arc::new(AtomicU64::new(version)),
                 stable,
                 merged: None,
                 uncommitted: None,

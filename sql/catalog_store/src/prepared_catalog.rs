@@ -92,6 +92,8 @@ impl CatalogChange {
         let mut alone = client.begin(kv::TxnOptions::default());
         lock_position(&mut alone, &crate::version_key()).await?;
         let version = client.meta().bump_catalog().await?;
+        // Before anything is committed, since this node may fail in between.
+        client.announce_catalog(version, vec![kv::ALL_DATABASES]).await;
         let ids: Vec<(Oid, Oid)> = self.written.iter().map(|(home, oid)| (Oid(*home), Oid(*oid))).collect();
         let (key, note) = crate::note_on(version.0, ids);
         let mut noting = client.begin(kv::TxnOptions::default());
@@ -101,7 +103,6 @@ impl CatalogChange {
         client.end_prepared(txn, true).await?;
         alone.put(crate::version_key(), crate::encode_version(version.0));
         alone.commit().await?;
-        client.announce_catalog().await;
         Ok(())
     }
 }

@@ -99,9 +99,9 @@ impl PrivateCatalog {
         Arc::new(Snapshot { merged, ..own.added_to(&past) })
     }
 
-    /// Whether a snapshot is the newest catalog with the newest private objects, and no others.
+    /// Whether a snapshot is the [newest known](Cache::is_newest_known) catalog with the newest private objects, and no others.
     pub fn is_current(&self, cache: &Cache, snapshot: &Arc<Snapshot>) -> bool {
-        cache.is_current(snapshot)
+        cache.is_newest_known(snapshot)
             && match &self.committed {
                 None => snapshot.private_schema.is_none(),
                 Some(own) => own.view.load().as_ref().is_some_and(|view| Arc::ptr_eq(view, snapshot)),

@@ -3,6 +3,11 @@
 //! A position changes in small transactions of its own, so a value is handed out at most once whatever becomes of the
 //! transaction that took it. Blocks grow while they are used up quickly; a crash loses what is left of one, as
 //! PostgreSQL does.
+//!
+//! # Invariants
+//! * A block is used only under the node's lease, and only in the epoch in which it was taken.
+//! * Whoever sets a position has every node drop its block after he has locked the position, and before he commits. So no block
+//!   outlasts the position that it was taken from.
 
 use std::{
     collections::HashMap,
@@ -13,6 +18,7 @@ use std::{
 use bytes::{BufMut, Bytes, BytesMut};
 use catalog::{Descriptor, SequenceDescriptor};
 use parking_lot::Mutex;
+use proto::{ClusterVersion, kv::request};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
@@ -28,6 +34,8 @@ const QUICK: Duration = Duration::from_millis(200);
 const QUICK_IF_FAR: Duration = Duration::from_secs(10);
 /// Growth after a block from another node that took longer to fetch than to use up.
 const STARVED_GROWTH: u64 = 16;
+/// Attempts to change a position. One fails if its shard's leader does.
+const ATTEMPTS_MAX: u32 = 4;
 
 /// Where a sequence stands: `last_value` and `is_called`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -123,6 +131,8 @@ struct Block {
     filled: Instant,
     /// How long it took to fetch from another node; zero if it came from this one.
     latency: Duration,
+    /// That of the node's lease before it was taken.
+    epoch: u64,
 }
 
 impl Block {
@@ -131,122 +141,171 @@ impl Block {
         let growth = [(self.latency, STARVED_GROWTH), (quick, 2)].into_iter().find(|(time, _)| lasted < *time);
         growth.map_or(BLOCK_MIN, |(_, factor)| (self.size * factor).clamp(BLOCK_MIN, BLOCK_MAX))
     }
+
+    fn take(&mut self, epoch: u64) -> Option<i64> {
+        self.left = self.left.checked_sub(1).filter(|_| self.epoch == epoch)?;
+        let value = self.next;
+        self.next = value.wrapping_add(self.increment);
+        Some(value)
+    }
+
+    /// Where the sequence stands without the rest of the block. If another block was taken since, that is behind the other one.
+    fn position(&self, stored: Position) -> Position {
+        let last = self.next.wrapping_sub(self.increment);
+        let end = last.wrapping_add(self.increment.wrapping_mul(self.left as i64));
+        if self.left > 0 && stored == (Position { value: end, called: true }) {
+            Position { value: last, called: true }
+        } else {
+            stored
+        }
+    }
+}
+
+/// What this process has of one sequence.
+#[derive(Default)]
+struct Slot {
+    /// Held by the one who takes the next block for all.
+    filling: tokio::sync::Mutex<()>,
+    cached: Mutex<Cached>,
+}
+
+#[derive(Default)]
+struct Cached {
+    block: Option<Block>,
+    /// What an open transaction has taken back, for the case that it rolls back.
+    taken_back: Option<Block>,
+    /// How often the blocks were dropped.
+    generation: u64,
+}
+
+impl Slot {
+    fn take(&self, epoch: u64) -> Option<i64> {
+        self.cached.lock().block.as_mut()?.take(epoch)
+    }
+
+    fn clear(&self) {
+        let mut cached = self.cached.lock();
+        *cached = Cached { block: None, taken_back: None, generation: cached.generation + 1 };
+    }
 }
 
 /// Cached blocks of every sequence this process uses.
-#[derive(Default)]
 pub struct Sequences {
-    blocks: Mutex<HashMap<Oid, Arc<tokio::sync::Mutex<Block>>>>,
-    /// What open transactions have taken back, for the case that they roll back.
-    taken_back: Mutex<HashMap<Oid, Block>>,
-    /// The sequences that were dropped last, whose blocks stay for the same case.
+    client: kv::Client,
+    slots: Arc<Mutex<HashMap<Oid, Arc<Slot>>>>,
+    /// The sequences that were dropped last, whose blocks stay for the case of a rollback.
     dropped: Mutex<std::collections::VecDeque<Oid>>,
 }
 
 impl Sequences {
-    /// The next value of a sequence of a database.
-    pub async fn next(&self, store: &Store, database: Oid, sequence: &SequenceDescriptor) -> SqlResult<i64> {
-        let block = self.block(sequence.oid);
-        let mut block = block.lock().await;
-        if block.left == 0 {
-            fill(store, database, sequence, &mut block).await?;
+    pub(crate) fn new(client: kv::Client) -> Self {
+        let slots = Arc::<Mutex<HashMap<Oid, Arc<Slot>>>>::default();
+        let heard = Arc::clone(&slots);
+        client.sequence_listener().set(move |oids| {
+            let slots = heard.lock();
+            oids.iter().filter_map(|oid| slots.get(&Oid(*oid))).for_each(|slot| slot.clear());
+        });
+        Self { client, slots, dropped: Mutex::default() }
+    }
+
+    /// The next value of a sequence of a database. Unless it `sets_aside` more, values ascend over all nodes.
+    pub async fn next(
+        &self,
+        store: &Store,
+        database: Oid,
+        sequence: &SequenceDescriptor,
+        sets_aside: bool,
+    ) -> SqlResult<i64> {
+        let slot = self.slot(sequence.oid);
+        let _one = slot.filling.lock().await;
+        let epoch = self.client.lease_epoch().await?;
+        if let Some(value) = slot.take(epoch) {
+            return Ok(value);
         }
-        let value = block.next;
-        block.left -= 1;
-        block.next = value.wrapping_add(block.increment);
-        Ok(value)
+        let last = slot.cached.lock().block;
+        let size = if sets_aside { last.map_or(BLOCK_MIN, |last| last.next_size(last.filled.elapsed())) } else { 1 };
+        retried(|| fill(store, database, sequence, &slot, (epoch, size))).await
     }
 
     /// The next value if there is one without waiting.
     pub fn try_next(&self, sequence: &SequenceDescriptor) -> Option<i64> {
-        let block = self.block(sequence.oid);
-        let mut block = block.try_lock().ok()?;
-        if block.left == 0 {
-            return None;
-        }
-        let value = block.next;
-        block.left -= 1;
-        block.next = value.wrapping_add(block.increment);
-        Some(value)
+        self.slot(sequence.oid).take(self.client.held_epoch()?)
     }
 
-    /// setval.
+    /// setval. No other node has a block of a sequence that `is_temporary`.
     #[boxed::future]
-    pub async fn set(&self, client: &kv::Client, sequence: &SequenceDescriptor, position: Position) -> SqlResult<()> {
+    pub async fn set(&self, sequence: &SequenceDescriptor, position: Position, is_temporary: bool) -> SqlResult<()> {
         check_bounds(sequence, position.value)?;
-        let block = self.block(sequence.oid);
-        let mut block = block.lock().await;
         let key = crate::sequence_key(sequence.oid);
-        let mut txn = client.begin(kv::TxnOptions::default());
-        lock_position(&mut txn, &key).await?;
-        txn.put(key, position.encode());
-        // Before the commit, which may succeed although the caller is cancelled.
-        block.left = 0;
-        txn.commit().await?;
+        retried(|| async {
+            let mut txn = self.client.begin(kv::TxnOptions::default());
+            lock_position(&mut txn, &key).await?;
+            if !is_temporary {
+                self.forget_elsewhere(&[sequence.oid]).await?;
+            }
+            txn.put(key.clone(), position.encode());
+            // Before the commit, which may succeed although the caller is cancelled.
+            self.slot(sequence.oid).clear();
+            txn.commit().await?;
+            Ok(())
+        })
+        .await
+    }
+
+    /// Has the other nodes drop their blocks. The caller holds the locks on the positions, or nobody can use the sequences.
+    #[boxed::future]
+    pub async fn forget_elsewhere(&self, sequences: &[Oid]) -> SqlResult<()> {
+        if !sequences.is_empty() && self.client.cluster_version() >= ClusterVersion::NODE_LEASES {
+            let oids = sequences.iter().map(|oid| oid.0).collect();
+            self.client.broadcast(request::Body::ForgetSequences(proto::kv::Sequences { oids })).await?;
+        }
         Ok(())
     }
 
-    /// The last value handed out, as `SELECT last_value FROM sequence` shows it.
+    /// As `SELECT last_value FROM sequence` shows it: no node has handed out a later value.
     #[boxed::future]
-    pub async fn position(&self, client: &kv::Client, sequence: &SequenceDescriptor) -> SqlResult<Position> {
-        let block = self.block(sequence.oid);
-        let block = block.lock().await;
-        let stored = client.read_latest(crate::sequence_key(sequence.oid)).await?;
-        let stored = Position::decode(stored.as_deref())?;
-        if block.left == 0 {
-            return Ok(stored);
-        }
-        let value = block.next.wrapping_sub(block.increment);
-        // Before the first value of a block nothing of it was handed out.
-        let inside = (sequence.min..=sequence.max).contains(&value);
-        Ok(if inside { Position { value, called: true } } else { Position { value: block.next, called: false } })
+    pub async fn position(&self, sequence: &SequenceDescriptor) -> SqlResult<Position> {
+        let stored = self.client.read_latest(crate::sequence_key(sequence.oid)).await?;
+        let (stored, epoch) = (Position::decode(stored.as_deref())?, self.client.lease_epoch().await?);
+        let block = self.slot(sequence.oid).cached.lock().block.filter(|block| block.epoch == epoch);
+        Ok(block.map_or(stored, |block| block.position(stored)))
     }
 
     /// How many values can be handed out before the position is written again: `log_cnt`.
     pub fn set_aside(&self, sequence: Oid) -> u64 {
-        self.block(sequence).try_lock().map_or(0, |block| block.left)
+        self.slot(sequence).cached.lock().block.map_or(0, |block| block.left)
     }
 
-    /// Takes back the values that were not handed out: the position from which a changed sequence goes on. The caller
-    /// holds the lock on the stored position, so nobody takes another block meanwhile. Where another node has taken one since,
-    /// the values of this one's are lost.
-    pub async fn take_back(&self, stored: Position, sequence: &SequenceDescriptor) -> Position {
-        let block = self.block(sequence.oid);
-        let mut block = block.lock().await;
-        if block.left == 0 {
-            return stored;
+    /// Takes back the values that no node has handed out, and answers the position from which a changed sequence goes on. The caller
+    /// holds the lock on the stored position, so nobody takes another block meanwhile. Those of other nodes are lost.
+    #[boxed::future]
+    pub async fn take_back(&self, stored: Position, sequence: Oid, is_temporary: bool) -> SqlResult<Position> {
+        if !is_temporary {
+            self.forget_elsewhere(&[sequence]).await?;
         }
-        let end = block.next.wrapping_add(block.increment.wrapping_mul(block.left as i64 - 1));
-        self.taken_back.lock().insert(sequence.oid, *block);
-        block.left = 0;
-        if end != stored.value {
-            return stored;
-        }
-        let last = block.next.wrapping_sub(block.increment);
-        let inside = (sequence.min..=sequence.max).contains(&last);
-        if inside { Position { value: last, called: true } } else { Position { value: block.next, called: false } }
+        let (epoch, slot) = (self.client.lease_epoch().await?, self.slot(sequence));
+        let mut cached = slot.cached.lock();
+        let taken_back = cached.block.filter(|block| block.epoch == epoch);
+        *cached = Cached { block: None, taken_back, generation: cached.generation + 1 };
+        Ok(taken_back.map_or(stored, |block| block.position(stored)))
     }
 
-    /// The transaction that took values back has rolled back: they are handed out after all. If somebody waits for the
-    /// next block they are lost.
+    /// The transaction that took values back has rolled back: they are handed out after all, unless there is a newer block.
     pub fn give_back(&self, sequence: Oid) {
-        let Some(taken) = self.taken_back.lock().remove(&sequence) else { return };
-        let block = self.block(sequence);
-        if let Ok(mut block) = block.try_lock()
-            && block.left == 0
-        {
-            *block = taken;
-        }
+        let slot = self.slot(sequence);
+        let mut cached = slot.cached.lock();
+        let taken_back = cached.taken_back.take();
+        cached.block = cached.block.or(taken_back);
     }
 
     /// The transaction that took values back commits.
     pub fn keep_back(&self, sequence: Oid) {
-        self.taken_back.lock().remove(&sequence);
+        self.slot(sequence).cached.lock().taken_back = None;
     }
 
-    /// Forgets cached values, since the sequence was changed.
+    /// Forgets a sequence that is gone.
     pub fn forget(&self, sequence: Oid) {
-        self.blocks.lock().remove(&sequence);
+        self.slots.lock().remove(&sequence);
     }
 
     /// The same for one that is being dropped, but only once so many others have been: a rollback then leaves no gap.
@@ -260,23 +319,35 @@ impl Sequences {
         }
     }
 
-    fn block(&self, sequence: Oid) -> Arc<tokio::sync::Mutex<Block>> {
-        let empty = || {
-            let block =
-                Block { next: 0, increment: 0, left: 0, size: 0, filled: Instant::now(), latency: Duration::ZERO };
-            Arc::new(tokio::sync::Mutex::new(block))
-        };
-        Arc::clone(self.blocks.lock().entry(sequence).or_insert_with(empty))
+    fn slot(&self, sequence: Oid) -> Arc<Slot> {
+        Arc::clone(self.slots.lock().entry(sequence).or_default())
     }
 }
 
-/// Takes the next block in a transaction of its own.
-async fn fill(store: &Store, database: Oid, sequence: &SequenceDescriptor, block: &mut Block) -> SqlResult<()> {
-    let (began, size) = (Instant::now(), block.next_size(block.filled.elapsed()));
-    let key = crate::sequence_key(sequence.oid);
+/// Repeats a transaction that has lost its lock: that is none of the caller's transaction's business.
+async fn retried<T, F: Future<Output = SqlResult<T>>>(attempt: impl Fn() -> F) -> SqlResult<T> {
+    for _ in 1..ATTEMPTS_MAX {
+        match attempt().await {
+            Err(error) if error.state() == SqlState::SerializationFailure => {}
+            outcome => return outcome,
+        }
+    }
+    attempt().await
+}
+
+/// Takes the next block in a transaction of its own, and answers its first value.
+async fn fill(
+    store: &Store,
+    database: Oid,
+    sequence: &SequenceDescriptor,
+    slot: &Slot,
+    (epoch, size): (u64, u64),
+) -> SqlResult<i64> {
+    let (began, key) = (Instant::now(), crate::sequence_key(sequence.oid));
     let is_near = store.client().is_near(store.client().ranges().route(&key).node);
     let mut txn = store.client().begin(kv::TxnOptions::default());
     let stored = lock_position(&mut txn, &key).await?;
+    let generation = slot.cached.lock().generation;
     // Whoever had the lock may have altered the sequence.
     let newest = store.catalog().get(database).await?;
     let sequence = match newest.catalog.get(sequence.oid) {
@@ -299,8 +370,13 @@ async fn fill(store: &Store, database: Oid, sequence: &SequenceDescriptor, block
     txn.put(key, Position { value: last, called: true }.encode());
     txn.commit().await?;
     let latency = if is_near { Duration::ZERO } else { began.elapsed() };
-    *block = Block { next: first, increment: sequence.increment, left: count, size, filled: Instant::now(), latency };
-    Ok(())
+    let (next, increment) = (first.wrapping_add(sequence.increment), sequence.increment);
+    let mut cached = slot.cached.lock();
+    // Otherwise somebody has set the position since the commit, and only the first value came before that.
+    if cached.generation == generation {
+        cached.block = Some(Block { next, increment, left: count - 1, size, filled: Instant::now(), latency, epoch });
+    }
+    Ok(first)
 }
 
 fn check_bounds(sequence: &SequenceDescriptor, value: i64) -> SqlResult<()> {
@@ -340,7 +416,7 @@ mod tests {
     #[test]
     fn blocks_grow_with_the_rate_of_their_use() {
         let latency = Duration::from_millis(30);
-        let block = Block { next: 0, increment: 1, left: 0, size: 100, filled: Instant::now(), latency };
+        let block = Block { next: 0, increment: 1, left: 0, size: 100, filled: Instant::now(), latency, epoch: 1 };
         let sizes = [1, 100, 1000, 60_000].map(|lasted| block.next_size(Duration::from_millis(lasted)));
         assert_eq!(sizes, [1600, 200, 200, BLOCK_MIN]);
     }

@@ -1,6 +1,6 @@
 //! The catalog of one database as a statement sees it.
 
-use std::sync::Arc;
+use std::sync::{Arc, atomic::AtomicU64};
 
 use catalog::{Catalog, DatabaseDescriptor};
 use types::Oid;
@@ -13,8 +13,8 @@ use crate::Footprint;
 pub struct Snapshot {
     pub catalog: Arc<Catalog>,
     pub database: Arc<DatabaseDescriptor>,
-    /// Meta's number when it was read.
-    pub version: u64,
+    /// Meta's number when it was read, or a later one up to which the database is known to be unchanged.
+    pub(crate) version: Arc<AtomicU64>,
     /// Whether the change with that number is in it.
     pub(crate) stable: bool,
     /// What a snapshot of the past was merged from.
@@ -52,7 +52,8 @@ pub(crate) struct Merged {
 impl Snapshot {
     /// One with another catalog, for planning only.
     pub fn with_changes(&self, catalog: Arc<Catalog>) -> Self {
-        let (database, version, private_schema) = (Arc::clone(&self.database), self.version, self.private_schema);
+        let (database, version, private_schema) =
+            (Arc::clone(&self.database), Arc::clone(&self.version), self.private_schema);
         Self { catalog, database, version, stable: false, merged: None, uncommitted: None, private_schema }
     }
 

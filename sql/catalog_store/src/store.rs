@@ -1,6 +1,6 @@
 //! What a process keeps of the stored catalog, for all of its sessions.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use proto::{CatalogVersion, kv::WaitPolicy};
 use sql_error::{SqlError, SqlResult, SqlState};
@@ -34,7 +34,8 @@ impl Store {
     pub async fn open(client: kv::Client, owner: Option<&str>) -> SqlResult<Self> {
         bootstrap(&client, owner).await?;
         let catalog = Cache::open(client.clone()).await?;
-        let (sequences, object_ids, job_added, credentials) = Default::default();
+        let (object_ids, job_added, credentials) = Default::default();
+        let sequences = Sequences::new(client.clone());
         let reserved_ids = ReservedIds::open(&client).await?;
         Ok(Self { client, catalog, sequences, object_ids, reserved_ids, job_added, credentials })
     }
@@ -101,11 +102,17 @@ impl Store {
         txn.put_guarded(key, note);
         txn.put(version_key(), encode_version(version.0));
         txn.fence_locked_tables(version);
+        let databases = match &written {
+            Some(written) => {
+                written.iter().map(|((owner, _), _)| owner.0).collect::<BTreeSet<u32>>().into_iter().collect()
+            }
+            None => vec![kv::ALL_DATABASES],
+        };
         // Who hears of the version early looks at the version row for each statement until that has it.
-        let (committed, ()) = tokio::join!(fork(txn.commit()), fork(self.client.announce_catalog()));
+        let (committed, ()) = tokio::join!(fork(txn.commit()), fork(self.client.announce_catalog(version, databases)));
         if matches!(
             committed,
-            Err(kv::Error::TableLockLost | kv::Error::Conflict { .. } | kv::Error::ReadWriteConflict { .. })
+            Err(kv::Error::LockLost | kv::Error::Conflict { .. } | kv::Error::ReadWriteConflict { .. })
         ) {
             self.catalog.close_gap(version.0, WaitPolicy::Block).await;
         }

@@ -114,7 +114,7 @@ impl Changes<'_> {
     }
 
     async fn copy_sequence(&mut self, sequence: &Arc<SequenceDescriptor>, renumbered: &Renumbered) -> SqlResult<()> {
-        let position = self.store.sequences().position(self.store.client(), sequence).await?;
+        let position = self.store.sequences().position(sequence).await?;
         let copied =
             SequenceDescriptor { oid: renumber(sequence.oid, renumbered), ..SequenceDescriptor::clone(sequence) };
         self.txn.kv.put(catalog_store::sequence_key(copied.oid), position.encode());

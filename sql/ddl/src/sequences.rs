@@ -212,44 +212,38 @@ impl Changes<'_> {
             self.restart_sequence(sequence.oid, value).await?;
         } else {
             // Looked at first: what fails here takes no values back.
-            let shown = self.store.sequences().position(self.store.client(), &present).await;
+            let shown = self.store.sequences().position(&present).await;
             if let Ok(shown) = shown {
                 check_value("RESTART", shown.value, sequence.min, sequence.max)?;
             }
-            let key = catalog_store::sequence_key(sequence.oid);
-            catalog_store::sequence::lock_position(self.txn.kv, &key).await?;
-            let stored = catalog_store::sequence::read_position(self.txn.kv, sequence.oid).await?;
-            let own = self.own_sequences.as_ref().and_then(|host| host.own.lock().get(&sequence.oid).copied());
-            let position = match own {
-                Some(own) => own.position,
-                None => self.store.sequences().take_back(stored, &present).await,
-            };
-            self.txn.kv.put(key, position.encode());
+            let position = self.take_position(sequence.oid).await?;
             self.own_position(sequence.oid, position);
             check_value("RESTART", position.value, sequence.min, sequence.max)?;
         }
-        self.store.sequences().forget(sequence.oid);
         self.put(Descriptor::Sequence(Arc::new(sequence)))
     }
 
     /// Sets a sequence back, together with the transaction (TRUNCATE … RESTART IDENTITY, ALTER SEQUENCE … RESTART).
     pub(crate) async fn restart_sequence(&mut self, sequence: Oid, value: i64) -> SqlResult<()> {
-        let key = catalog_store::sequence_key(sequence);
-        catalog_store::sequence::lock_position(self.txn.kv, &key).await?;
-        let stored = catalog_store::sequence::read_position(self.txn.kv, sequence).await?;
-        if let Some(Descriptor::Sequence(present)) = self.draft.catalog.get(sequence) {
-            // For a rollback to hand out.
-            self.store.sequences().take_back(stored, present).await;
-        }
-        let position = Position { value, called: false };
-        self.txn.kv.put(key, position.encode());
-        self.own_position(sequence, position);
-        self.store.sequences().forget(sequence);
+        self.take_position(sequence).await?;
+        self.own_position(sequence, Position { value, called: false });
         Ok(())
     }
 
+    /// Locks a sequence's position, and takes back what nodes have set aside.
+    async fn take_position(&mut self, sequence: Oid) -> SqlResult<Position> {
+        catalog_store::sequence::lock_position(self.txn.kv, &catalog_store::sequence_key(sequence)).await?;
+        if let Some(own) = self.own_sequences.as_ref().and_then(|host| host.own.lock().get(&sequence).copied()) {
+            return Ok(own.position);
+        }
+        let stored = catalog_store::sequence::read_position(self.txn.kv, sequence).await?;
+        let is_temporary = matches!(self.draft.catalog.get(sequence), Some(Descriptor::Sequence(present)) if self.draft.catalog.is_temporary_schema(present.schema));
+        self.store.sequences().take_back(stored, sequence, is_temporary).await
+    }
+
     /// The transaction holds the lock on the position, so until it commits it takes values from here.
-    fn own_position(&self, sequence: Oid, position: Position) {
+    fn own_position(&mut self, sequence: Oid, position: Position) {
+        self.txn.kv.put(catalog_store::sequence_key(sequence), position.encode());
         if let Some(host) = &self.own_sequences {
             let mut own = host.own.lock();
             let present = own.get(&sequence).copied();

@@ -29,9 +29,11 @@ pub enum Shortcut {
     DeferredInserts,
     /// A statement that takes one row from a queue keeps its plan.
     Dequeue,
+    /// A node sets values of a sequence aside.
+    SequenceBlocks,
 }
 
-const NAMES: [(&str, Shortcut); 9] = [
+const NAMES: [(&str, Shortcut); 10] = [
     ("batches", Shortcut::Batches),
     ("table_scan", Shortcut::TableScan),
     ("partial_rows", Shortcut::PartialRows),
@@ -41,6 +43,7 @@ const NAMES: [(&str, Shortcut); 9] = [
     ("bulk_writes", Shortcut::BulkWrites),
     ("deferred_inserts", Shortcut::DeferredInserts),
     ("dequeue", Shortcut::Dequeue),
+    ("sequence_blocks", Shortcut::SequenceBlocks),
 ];
 
 /// What a session has asked for. By default every shortcut is taken.

@@ -201,6 +201,7 @@ impl Machine {
     /// Ends the process in order.
     pub(crate) async fn stop(&self) {
         if let Some(layers) = self.layers() {
+            layers.hand_over().await;
             layers.shutdown().await;
         }
         self.crash(|unflushed| unflushed);

@@ -406,13 +406,23 @@ impl SessionState {
 
     /// Whether a snapshot is what [`Self::committed_catalog`] would answer, and will do for later statements.
     pub(super) fn is_current(&self, snapshot: &Arc<Snapshot>) -> bool {
-        self.private.is_current(self.engine.catalog(), snapshot)
+        self.may_use_caches() && self.private.is_current(self.engine.catalog(), snapshot)
+    }
+
+    /// A session that may read old data may go by a catalog that is as old. Whatever it locks waits for the node's lease.
+    fn may_use_caches(&self) -> bool {
+        let client = self.engine.client();
+        let staleness = || self.host.settings.lock().effective().max_staleness;
+        client.held_epoch().is_some() || staleness().is_some_and(|staleness| client.is_fresh_within(staleness))
     }
 
     /// The newest catalog with the session's private objects, without the open transaction's changes.
     #[boxed::future]
     pub(super) async fn committed_catalog(&self) -> SqlResult<Arc<Snapshot>> {
-        Ok(self.private.over(self.engine.catalog().get(self.database).await?))
+        if !self.may_use_caches() {
+            self.engine.client().lease_epoch().await?;
+        }
+        Ok(self.private.over(self.engine.catalog().get_known(self.database).await?))
     }
 
     /// The catalog as the next statement sees it.
@@ -504,8 +514,8 @@ impl SessionState {
 
     /// The fingerprint of the last environment; good while settings and catalog are the same.
     pub(super) fn fingerprint(&self) -> Option<u64> {
-        let current = self.environment.generation == self.host.settings.lock().generation()
-            && self.is_current(&self.environment.snapshot);
+        let generation = self.host.settings.lock().generation();
+        let current = self.environment.generation == generation && self.is_current(&self.environment.snapshot);
         current.then_some(self.environment.fingerprint)
     }
 

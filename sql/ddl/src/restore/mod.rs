@@ -85,6 +85,10 @@ pub async fn restore(env: &dyn Env, source: &dyn Source, target: &RestoreTarget,
     changes.store.lock_version(changes.txn.kv, WaitPolicy::Block, 0).await?;
     changes.read_newest().await?;
     check(&changes, &plan).await?;
+    // Their OIDs may be those of sequences that were dropped.
+    let sequences: Vec<Oid> = plan.positions.iter().map(|(sequence, _)| *sequence).collect();
+    sequences.iter().for_each(|sequence| changes.store.sequences().forget(*sequence));
+    changes.store.sequences().forget_elsewhere(&sequences).await?;
     store(&mut changes, &plan, matches!(target, RestoreTarget::Table(_)))?;
     if let (RestoreTarget::Table(_), [(_, table)]) = (target, &plan.tables[..]) {
         crate::journaling::finish(&mut changes).await?;

@@ -110,6 +110,7 @@ fn node(id: u64, mut volumes: Vec<Volume<'_>>, answer: &Nodes) -> Option<Vec<Dat
         disk_total,
         sum(|report| report.bytes),
         Datum::Bool(serving.gateway),
+        report.statistics.map_or(Datum::Null, |said| Datum::Int8(said.clock_offset_ms)),
     ])
 }
 

@@ -126,6 +126,8 @@ impl PartitionReader {
             let Some(running) = &mut self.running else { continue };
             let part = running.stream.next().await;
             running.wait.take().into_iter().for_each(|wait| wait.end(1, "fragment"));
+            let statement = self.exec.statement();
+            statement.queries.client.check_intents(statement.view.txn).await?;
             match part {
                 Some(Ok(FragmentPart::Rows(rows))) => self.take(rows).await?,
                 Some(Ok(FragmentPart::End(end))) => self.end(end),

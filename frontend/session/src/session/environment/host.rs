@@ -26,7 +26,9 @@ use functions::{
 use notifications::{Inbox, Said};
 use parking_lot::Mutex;
 use proto::kv::ForgetStatements;
-use settings::{Gate, RoleSwitch, Settings, cluster_value, identity::Identities, parameter, show_value};
+use settings::{
+    Gate, RoleSwitch, Settings, Shortcut, Shortcuts, cluster_value, identity::Identities, parameter, show_value,
+};
 use sql_error::{Notice, Severity, SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 
@@ -285,7 +287,7 @@ impl SessionHost {
         let own = self.own_sequences.lock().get(&sequence.oid).copied();
         match own {
             Some(own) => Ok(own.position),
-            None => self.engine.sequences().position(self.engine.client(), sequence).await,
+            None => self.engine.sequences().position(sequence).await,
         }
     }
 
@@ -312,10 +314,12 @@ impl SessionHost {
         if let Some(value) = self.engine.sequences().try_next(&sequence) {
             return Ok(value);
         }
+        let sets_aside = Shortcuts::from_settings(|name| self.setting(name)).allow(Shortcut::SequenceBlocks);
         wait(self.cancel.until_ended(self.engine.sequences().next(
             self.engine.store(),
             self.advisory.database,
             &sequence,
+            sets_aside,
         )))
     }
 }
@@ -416,10 +420,8 @@ impl Sequences for SessionHost {
     fn last_value(&self, sequence: Oid) -> SqlResult<Option<i64>> {
         let descriptor = self.sequence(sequence)?;
         let own = self.own_sequences.lock().get(&sequence).map(|own| own.position);
-        let position = own.map_or_else(
-            || wait(self.cancel.until_ended(self.engine.sequences().position(self.engine.client(), &descriptor))),
-            Ok,
-        )?;
+        let position =
+            own.map_or_else(|| wait(self.cancel.until_ended(self.engine.sequences().position(&descriptor))), Ok)?;
         Ok(position.called.then_some(position.value))
     }
 
@@ -439,7 +441,8 @@ impl Sequences for SessionHost {
             None => false,
         };
         if !own {
-            wait(self.cancel.until_ended(self.engine.sequences().set(self.engine.client(), &descriptor, position)))?;
+            let is_temporary = is_temporary(descriptor.schema, &self.catalog());
+            wait(self.cancel.until_ended(self.engine.sequences().set(&descriptor, position, is_temporary)))?;
         }
         if called {
             self.used.lock().0.insert(sequence, value);

@@ -211,6 +211,7 @@ impl Session {
             self.worker.as_ref().map_or(Ok(()), |worker| worker.check_target(&plan.snapshot.catalog))?;
             let txn = self.state.transaction();
             txn.queried = true;
+            txn.kv.check_lease().await?;
             txn.kv.start_statement();
             self.routines.begin_statement();
             if let Some(ddl) = concurrent_ddl(&plan.statement).filter(|_| alone) {

@@ -5,13 +5,13 @@ use std::collections::hash_map::Entry;
 use ahash::AHashSet;
 use bytes::Bytes;
 use proto::{
-    ClusterVersion, LOCKED_ELSEWHERE, Timestamp,
-    kv::{self, LockMode, WaitPolicy, request},
+    ClusterVersion, Timestamp,
+    kv::{LockMode, WaitPolicy, request},
 };
 
 use crate::{
     Error, Prefetch, Result, Txn,
-    lock_requests::{self, Answer, Granted, LockBatch, Until},
+    locks::requests::{self, Answer, Granted, LockBatch, Until},
 };
 
 /// How rows are locked.
@@ -44,9 +44,9 @@ pub struct LockedRow {
 /// A lock as it was granted first.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Grant {
-    /// Commit timestamp of the version that was newest then. What the transaction writes follows it.
+    /// Commit timestamp of the version that was newest then. Shards below cluster version 4 go by it if they miss the lock.
     pub(crate) version: u64,
-    /// The tenure in which it was granted last.
+    /// It has this for as long as it is not lost.
     pub(crate) tenure: u64,
     /// First byte of the newest value when it was granted last; 0 if there was none.
     format: u8,
@@ -55,18 +55,9 @@ pub(crate) struct Grant {
 }
 
 impl Grant {
-    /// Of a key that another key's lock protects.
-    pub(crate) const ELSEWHERE: Self = Self { version: LOCKED_ELSEWHERE, tenure: 0, format: 0, mode: LockMode::Update };
-
     /// Of a key without a value that another transaction has passed on.
-    pub(crate) fn inherited(mode: LockMode) -> Self {
-        Self { mode, ..Self::default() }
-    }
-
-    /// Whether the key has changed since, if this is its newest version now. None is left of one that was deleted once that
-    /// is long ago.
-    fn is_outdated(self, newest: u64) -> bool {
-        newest > self.version || (newest == 0 && self.version != 0)
+    pub(super) fn inherited(mode: LockMode, tenure: u64) -> Self {
+        Self { mode, tenure, ..Self::default() }
     }
 }
 
@@ -98,6 +89,10 @@ impl Txn {
         let beginning = self.beginning();
         let (rows, beginning) = tokio::join!(self.lock_in_order(keys, lock, until), beginning);
         self.begin_at(beginning?);
+        if self.is_large() {
+            // Among the answers may be its own intents.
+            Box::pin(self.check_lease()).await?;
+        }
         rows
     }
 
@@ -115,7 +110,7 @@ impl Txn {
 
     /// Requests to several shards lock out of order, and so does a prefetch. That is harmless as long as nothing waits.
     async fn lock_in_order(&mut self, keys: &[Bytes], lock: RowLock, until: Until) -> Result<Vec<LockedRow>> {
-        if lock.wait != WaitPolicy::Block || (self.prefetched.is_empty() && self.is_in_one_shard(keys)) {
+        if lock.wait != WaitPolicy::Block || (self.locks.prefetched.is_empty() && self.is_in_one_shard(keys)) {
             return self.lock_rows(keys, lock, until).await;
         }
         let (mut rows, mut left) = (Vec::<LockedRow>::with_capacity(keys.len()), keys);
@@ -154,10 +149,10 @@ impl Txn {
     async fn lock_rows(&mut self, keys: &[Bytes], lock: RowLock, until: Until) -> Result<Vec<LockedRow>> {
         let known = |key: &Bytes| match self.has_written(key, lock.mode) {
             true => Some(Answer::Own),
-            false => self.prefetched.answer(key, lock.mode).cloned().map(Answer::Granted),
+            false => self.locks.prefetched.answer(key, lock.mode).cloned().map(Answer::Granted),
         };
         let mut batches = [LockBatch { keys, lock, until, answers: keys.iter().map(known).collect() }];
-        lock_requests::request(self, &mut batches).await?;
+        requests::request(self, &mut batches).await?;
         let [LockBatch { answers, .. }] = batches;
         let mut rows = Vec::with_capacity(keys.len());
         for (key, answer) in keys.iter().zip(answers) {
@@ -168,7 +163,7 @@ impl Txn {
                 Some(Answer::Own) => self.own_row(key, true).unwrap_or_default(),
                 Some(Answer::Granted(granted)) => {
                     self.guard(key, lock.mode.table_mode());
-                    self.prefetched.note_grant(key, lock.mode, &granted);
+                    self.locks.prefetched.note_grant(key, lock.mode, &granted);
                     self.granted(key, granted, lock.mode)?
                 }
             });
@@ -178,7 +173,7 @@ impl Txn {
 
     /// Whether it has locked a row in this mode or a stronger one.
     pub fn holds_row(&self, key: &Bytes, mode: LockMode) -> bool {
-        self.locks.get(key).is_some_and(|grant| grant.mode.with(mode) == grant.mode)
+        self.locks.rows.get(key).is_some_and(|grant| grant.mode.with(mode) == grant.mode)
     }
 
     /// Whether it has also written the row, so that the shard has nothing to tell. If the lock was lost, the commit finds that out.
@@ -196,7 +191,7 @@ impl Txn {
     pub fn locked_format(&self, key: &Bytes) -> Option<u8> {
         match self.buffer.get(key) {
             Some(own) => Some(own.as_deref().map_or(0, format_of)),
-            None => self.locks.get(key).map(|grant| grant.format),
+            None => self.locks.rows.get(key).map(|grant| grant.format),
         }
     }
 
@@ -204,10 +199,13 @@ impl Txn {
     /// locked. One that [was held](LockedRow::was_held) before may protect what was read then.
     #[boxed::future]
     pub async fn unlock(&mut self, key: &Bytes) -> Result<()> {
-        if self.buffer.get(key).is_some() || self.locks.remove(key).is_none() || self.prefetched.contains(key) {
+        if self.buffer.get(key).is_some()
+            || self.locks.rows.remove(key).is_none()
+            || self.locks.prefetched.contains(key)
+        {
             return Ok(());
         }
-        let release = kv::ReleaseLocks { keys: vec![key.clone()], ..kv::ReleaseLocks::default() };
+        let release = self.locks.sites.release_of(vec![key.clone()], None);
         let body = request::Body::ReleaseLocks(release);
         self.client.send_to_key(key, self.id, body).await.map(drop)
     }
@@ -215,16 +213,15 @@ impl Txn {
     /// Has a lock end with the transaction's preparation: for a key that it has not written, whose lock the caller
     /// [releases](crate::Client::release) then.
     pub fn leave_behind(&mut self, key: &Bytes) {
-        self.locks.remove(key);
+        self.locks.rows.remove(key);
     }
 
-    /// Records a grant. The version seen at the first grant is the one the commit checks against. Granted again in another
-    /// tenure, the lock may have been lost meanwhile, unless the shard knows better: nobody may have written the key.
+    /// Records a grant. Fails if the transaction had the lock before, and has lost it.
     pub(crate) fn granted(&mut self, key: &Bytes, granted: Granted, mode: LockMode) -> Result<LockedRow> {
-        let Granted { newest, may_be_replaced, tenure, unbroken_tenures: unbroken } = granted;
+        let Granted { newest, may_be_replaced, tenure } = granted;
         self.observed = self.observed.max(Timestamp(newest.commit_ts));
         let format = format_of(&newest.value);
-        let was_held = match self.locks.entry(key.clone()) {
+        let was_held = match self.locks.rows.entry(key.clone()) {
             _ if mode == LockMode::Probe => true,
             Entry::Vacant(free) => {
                 free.insert(Grant { version: newest.commit_ts, tenure, format, mode });
@@ -232,10 +229,15 @@ impl Txn {
             }
             Entry::Occupied(held) => {
                 let grant = held.into_mut();
-                if grant.tenure != tenure && !unbroken.contains(&grant.tenure) && grant.is_outdated(newest.commit_ts) {
-                    return Err(Error::Conflict { key: key.clone() });
+                // Binaries below that version hand locks over without their tenures.
+                let is_inherited = || {
+                    self.client.cluster_version() < proto::ClusterVersion::NODE_LEASES
+                        && grant.version == newest.commit_ts
+                };
+                if grant.tenure != tenure && !is_inherited() {
+                    return Err(Error::LockLost);
                 }
-                (grant.tenure, grant.format, grant.mode) = (tenure, format, grant.mode.with(mode));
+                (grant.format, grant.mode) = (format, grant.mode.with(mode));
                 true
             }
         };

@@ -36,8 +36,6 @@ pub(crate) struct Granted {
     pub(crate) newest: kv::Version,
     pub(crate) may_be_replaced: bool,
     pub(crate) tenure: u64,
-    /// Earlier tenures since which the transaction has lost no lock.
-    pub(crate) unbroken_tenures: Vec<u64>,
 }
 
 /// What has become of the request for one key.
@@ -101,7 +99,7 @@ fn parts_of(txn: &mut Txn, batches: &[LockBatch<'_>]) -> Vec<Part> {
     for (batch, LockBatch { keys, answers, .. }) in batches.iter().enumerate() {
         let missing = keys.iter().enumerate().filter(|(at, _)| answers[*at].is_none());
         for (route, positions) in group_by_route(&txn.client, missing) {
-            txn.lock_spans.note(&txn.client, txn.id, route.node);
+            txn.locks.sites.note(&txn.client, txn.id, route.node);
             if positions.len() <= LOCK_KEYS_MAX {
                 parts.push(Part { batch, route, positions });
                 continue;
@@ -127,6 +125,7 @@ impl LockBatch<'_> {
             until_missing: self.until == Until::Missing,
             grants_max: if let Until::Grants(count) = self.until { count } else { 0 },
             read_ts: txn.kept_snapshot().filter(|_| counts_as_read).unwrap_or_default().0,
+            sequence: txn.locks.sites.sequence(),
         })
     }
 
@@ -147,9 +146,9 @@ impl LockBatch<'_> {
         };
         let is_missing = |row: &kv::LockedRow| row.newest.as_ref().is_some_and(|newest| !newest.present);
         let stops = self.until == Until::Missing && answer.rows.iter().any(is_missing);
-        for (at, kv::LockedRow { locked, newest, may_be_replaced }) in part.positions.iter().zip(answer.rows) {
-            let (newest, unbroken_tenures) = (newest.unwrap_or_default(), answer.unbroken_tenures.clone());
-            let granted = Granted { newest, may_be_replaced, tenure: answer.tenure, unbroken_tenures };
+        for (at, kv::LockedRow { locked, newest, may_be_replaced, tenure }) in part.positions.iter().zip(answer.rows) {
+            let tenure = if tenure == 0 { answer.tenure } else { tenure };
+            let granted = Granted { newest: newest.unwrap_or_default(), may_be_replaced, tenure };
             self.answers[*at] = Some(if locked { Answer::Granted(granted) } else { Answer::Skipped });
         }
         Ok(!stops)

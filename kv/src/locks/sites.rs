@@ -10,9 +10,10 @@
 
 use std::collections::HashMap;
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 use proto::{
-    NodeId, Timestamp, TxnId,
+    HeldMode, NodeId, Timestamp, TxnId,
     kv::{self, request},
 };
 
@@ -21,8 +22,15 @@ use crate::Client;
 /// Parts of the set, so that sessions do not wait for each other.
 const PARTS: usize = 16;
 
-/// Transactions, with the nodes that have told of locks of theirs.
-type Part = HashMap<TxnId, Vec<NodeId>, ahash::RandomState>;
+type Part = HashMap<TxnId, Known, ahash::RandomState>;
+
+#[derive(Default)]
+struct Known {
+    /// Those that have told of locks of the transaction.
+    holders: Vec<NodeId>,
+    /// That of the node's lease under which it has written intents.
+    lease_epoch: Option<u64>,
+}
 
 /// The transactions of this process that may hold locks.
 #[derive(Default)]
@@ -35,6 +43,11 @@ impl Running {
         &self.parts[txn.0 as usize % PARTS]
     }
 
+    /// That of a large transaction; `None` once it has ended.
+    pub(crate) fn lease_epoch(&self, txn: TxnId) -> Option<u64> {
+        self.part(txn).lock().get(&txn)?.lease_epoch
+    }
+
     /// Whether another transaction runs.
     pub(crate) fn has_sibling(&self, txn: TxnId) -> bool {
         self.parts.iter().any(|part| part.lock().keys().any(|other| *other != txn))
@@ -44,9 +57,11 @@ impl Running {
 /// Nodes whose lock tables may hold something of a transaction. Dropped without being released, it leaves the locks for
 /// those who ask.
 #[derive(Default)]
-pub(crate) struct LockSpans {
+pub(crate) struct LockSites {
     nodes: Vec<NodeId>,
     run: Option<Run>,
+    /// Grows with every request for locks, so that a shard can tell a release that one has overtaken.
+    sequence: u64,
 }
 
 /// A transaction among those that run.
@@ -58,7 +73,7 @@ struct Run {
 impl Run {
     /// Whoever asks is told from now on that the transaction has ended. Answers who has told of locks before.
     fn end(&self) -> Vec<NodeId> {
-        self.client.inner.running.part(self.txn).lock().remove(&self.txn).unwrap_or_default()
+        self.client.inner.running.part(self.txn).lock().remove(&self.txn).unwrap_or_default().holders
     }
 
     async fn release(&self, nodes: &[NodeId], release: &kv::ReleaseLocks) {
@@ -72,17 +87,40 @@ impl Drop for Run {
     }
 }
 
-impl LockSpans {
+impl LockSites {
     /// Notes that the transaction is about to ask for a lock at a node.
     pub(crate) fn note(&mut self, client: &Client, txn: TxnId, node: NodeId) {
-        if self.run.is_none() {
-            client.inner.running.part(txn).lock().entry(txn).or_default();
-            self.run = Some(Run { client: client.clone(), txn });
-        }
-        assert!(self.run.as_ref().is_some_and(|run| run.txn == txn), "a transaction runs before it asks for a lock");
+        self.begin(client, txn);
+        self.sequence += 1;
         if !self.nodes.contains(&node) {
             self.nodes.push(node);
         }
+    }
+
+    /// Notes that it is about to write its first intents, which others leave alone while it runs under this lease.
+    pub(crate) fn note_large(&mut self, client: &Client, txn: TxnId, lease_epoch: u64) {
+        self.begin(client, txn);
+        client.inner.running.part(txn).lock().entry(txn).or_default().lease_epoch = Some(lease_epoch);
+    }
+
+    fn begin(&mut self, client: &Client, txn: TxnId) {
+        let run = self.run.get_or_insert_with(|| {
+            client.inner.running.part(txn).lock().entry(txn).or_default();
+            Run { client: client.clone(), txn }
+        });
+        assert!(run.txn == txn, "the sites are those of one transaction");
+    }
+
+    /// The number of the request that was [noted](Self::note) last.
+    pub(super) fn sequence(&self) -> u64 {
+        self.sequence
+    }
+
+    /// The request that leaves no more than `kept` of the locks on some keys.
+    pub(super) fn release_of(&self, keys: Vec<Bytes>, kept: Option<HeldMode>) -> kv::ReleaseLocks {
+        assert!(!keys.is_empty(), "a request without keys would release all");
+        let (keep_share, keep_mode, sequence) = (kept.is_some(), kept.map(HeldMode::code), self.sequence);
+        kv::ReleaseLocks { keys, keep_share, keep_mode, sequence, ..kv::ReleaseLocks::default() }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -111,7 +149,8 @@ impl LockSpans {
 
     /// Every node that may have locks of the transaction, as far as is known.
     pub(crate) fn known(&self) -> Vec<NodeId> {
-        let told = |run: &Run| run.client.inner.running.part(run.txn).lock().get(&run.txn).cloned();
+        let told =
+            |run: &Run| run.client.inner.running.part(run.txn).lock().get(&run.txn).map(|known| known.holders.clone());
         let mut nodes = self.run.as_ref().and_then(told).unwrap_or_default();
         nodes.extend(&self.nodes);
         nodes
@@ -122,10 +161,9 @@ impl LockSpans {
     }
 
     /// Releases some keys. Where they went with their shard's lead, they stay until the transaction ends.
-    pub(crate) async fn release_keys(&self, keys: &[bytes::Bytes]) {
-        // A request without keys would release all.
+    pub(crate) async fn release_keys(&self, keys: &[Bytes]) {
         if let Some(run) = self.run.as_ref().filter(|_| !keys.is_empty()) {
-            run.release(&self.nodes, &kv::ReleaseLocks { keys: keys.to_vec(), ..kv::ReleaseLocks::default() }).await;
+            run.release(&self.nodes, &self.release_of(keys.to_vec(), None)).await;
         }
     }
 }
@@ -135,7 +173,7 @@ impl Client {
     /// release theirs there.
     pub fn ended(&self, holder: NodeId, txns: impl IntoIterator<Item = TxnId>) -> Vec<TxnId> {
         let ended = |txn: &TxnId| match self.inner.running.part(*txn).lock().get_mut(txn) {
-            Some(holders) => {
+            Some(Known { holders, .. }) => {
                 if !holders.contains(&holder) {
                     holders.push(holder);
                 }

@@ -48,7 +48,7 @@ impl Txn {
         wait: WaitPolicy,
         timeout_ms: u32,
     ) -> Result<()> {
-        let is_exclusive = self.exclusive_locks.covers(spans);
+        let is_exclusive = self.locks.exclusive.covers(spans);
         if wait == WaitPolicy::Block
             && !is_exclusive
             && !self.is_in_one_place(spans)
@@ -61,7 +61,7 @@ impl Txn {
         }
         if !is_exclusive {
             spans.iter().for_each(|span| self.log_table(&span.start, TableMode::Exclusive));
-            self.exclusive_locks.request(spans);
+            self.locks.exclusive.request(spans);
         }
         self.lock_table_spans(spans, TableLock::new(TableStep::Exclusive, wait, timeout_ms)).await?;
         self.note_table_grant(spans).await
@@ -85,7 +85,7 @@ impl Txn {
     /// Takes the shared lock on a table. An exclusive lock covers all of its spans, so any one will do.
     #[boxed::future]
     pub async fn share_table(&mut self, span: kv::Span, wait: WaitPolicy, timeout_ms: u32) -> Result<()> {
-        if proto::table_id(&span.start).is_some_and(|table| self.tables.is_writing(table)) {
+        if proto::table_id(&span.start).is_some_and(|table| self.locks.tables.is_writing(table)) {
             return Ok(());
         }
         let (spans, beginning) = ([span], self.beginning());
@@ -117,11 +117,11 @@ impl Txn {
     }
 
     async fn note_table_grant(&mut self, spans: &[kv::Span]) -> Result<()> {
-        if !self.exclusive_locks.covers(spans) {
+        if !self.locks.exclusive.covers(spans) {
             let at = SnapshotPin::new(self.client.clone(), self.client.timestamp().await?);
             // The commit lands above every write that the lock has waited for.
             self.begin_at(at.timestamp());
-            self.exclusive_locks.grant(spans, at);
+            self.locks.exclusive.grant(spans, at);
         }
         Ok(())
     }
@@ -142,7 +142,7 @@ impl Txn {
         while !left.is_empty() {
             let parts: Vec<(Route, kv::Span)> =
                 left.drain(..).flat_map(|span| self.client.ranges().routes(&span)).collect();
-            parts.iter().for_each(|(route, _)| self.lock_spans.note(&self.client, self.id, route.node));
+            parts.iter().for_each(|(route, _)| self.locks.sites.note(&self.client, self.id, route.node));
             let waits_later = parts.len() > 1 && lock.wait == WaitPolicy::Block;
             let first = if waits_later { TableLock { wait: WaitPolicy::Nowait, ..lock } } else { lock };
             let requests =

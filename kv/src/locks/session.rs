@@ -12,7 +12,7 @@ use proto::{
 use crate::{
     Attempts, Client, Error, Result, Txn,
     client::{Routed, unexpected},
-    locks::Grant,
+    locks::rows::Grant,
     reads::group_by_route,
 };
 
@@ -25,10 +25,10 @@ impl Txn {
     pub async fn give_back(&mut self, keys: &[Bytes], keep_share: bool) {
         if !keep_share {
             for key in keys {
-                self.locks.remove(key);
+                self.locks.rows.remove(key);
             }
         }
-        let mut nodes = self.lock_spans.known();
+        let mut nodes = self.locks.sites.known();
         // A lock that was granted may have an answer that was lost.
         let routes = group_by_route(&self.client, keys.iter().enumerate());
         nodes.extend(routes.iter().map(|(route, _)| route.node));
@@ -36,7 +36,7 @@ impl Txn {
         nodes.dedup();
         for node in nodes {
             let header = kv::Header { txn: self.id.0, ..kv::Header::default() };
-            let release = kv::ReleaseLocks { keys: keys.to_vec(), keep_share, ..kv::ReleaseLocks::default() };
+            let release = self.locks.sites.release_of(keys.to_vec(), keep_share.then_some(LockMode::Share.into()));
             self.client.exchange(node, header, request::Body::ReleaseLocks(release)).await;
         }
     }
@@ -48,17 +48,15 @@ impl Txn {
     #[boxed::future]
     pub async fn inherit(&mut self, from: TxnId, keys: &[Bytes], mode: LockMode) -> Result<()> {
         for (route, positions) in group_by_route(&self.client, keys.iter().enumerate()) {
-            self.lock_spans.note(&self.client, self.id, route.node);
+            self.locks.sites.note(&self.client, self.id, route.node);
             let header = kv::Header { txn: from.0, ..kv::Header::default() };
             let keys = positions.into_iter().map(|at| keys[at].clone()).collect();
             let release = kv::ReleaseLocks { keys, new_owner: self.id.0, ..kv::ReleaseLocks::default() };
             self.client.exchange(route.node, header, request::Body::ReleaseLocks(release)).await;
         }
-        if !self.client.holds(self.id, keys, mode).await? {
-            return Err(Error::Conflict { key: keys.first().cloned().unwrap_or_default() });
-        }
-        for key in keys {
-            self.locks.insert(key.clone(), Grant::inherited(mode));
+        let tenures = self.client.tenures(self.id, keys, mode).await?.ok_or(Error::LockLost)?;
+        for (key, tenure) in keys.iter().zip(tenures) {
+            self.locks.rows.insert(key.clone(), Grant::inherited(mode, tenure));
             self.guard(key, mode.table_mode());
         }
         Ok(())
@@ -76,25 +74,30 @@ impl Client {
     /// Whether a transaction has all of these locks still. They go with the node that keeps them, and to whom they went
     /// meanwhile nobody knows.
     pub async fn holds(&self, txn: TxnId, keys: &[Bytes], mode: LockMode) -> Result<bool> {
-        let mut attempts = Attempts::default();
-        let mut rest: Vec<&Bytes> = keys.iter().collect();
-        while !rest.is_empty() {
-            let (route, mut positions) = group_by_route(self, rest.iter().copied().enumerate()).swap_remove(0);
+        Ok(self.tenures(txn, keys, mode).await?.is_some())
+    }
+
+    /// Their tenures, if it has.
+    async fn tenures(&self, txn: TxnId, keys: &[Bytes], mode: LockMode) -> Result<Option<Vec<u64>>> {
+        let (mut tenures, mut attempts) = (vec![None; keys.len()], Attempts::default());
+        loop {
+            let missing = keys.iter().enumerate().filter(|(at, _)| tenures[*at].is_none());
+            let Some((route, mut positions)) = group_by_route(self, missing).into_iter().next() else {
+                return Ok(tenures.into_iter().collect());
+            };
             positions.truncate(KEYS_MAX);
-            let keys = positions.iter().map(|at| rest[*at].clone()).collect();
-            let look = kv::Lock { keys, mode: mode.into(), only_look: true, ..kv::Lock::default() };
+            let asked = positions.iter().map(|at| keys[*at].clone()).collect();
+            let look = kv::Lock { keys: asked, mode: mode.into(), only_look: true, ..kv::Lock::default() };
             match self.send(&route, txn, request::Body::Lock(look)).await? {
                 Routed::Done(response::Body::Lock(answer)) => {
                     if answer.rows.len() != positions.len() || !answer.rows.iter().all(|row| row.locked) {
-                        return Ok(false);
+                        return Ok(None);
                     }
-                    let mut at = 0..;
-                    rest.retain(|_| at.next().is_none_or(|at| positions.binary_search(&at).is_err()));
+                    positions.into_iter().zip(answer.rows).for_each(|(at, row)| tenures[at] = Some(row.tenure));
                 }
                 Routed::Done(_) => return Err(unexpected("Lock")),
                 Routed::Stale(reason) => self.reroute(&mut attempts, reason).await?,
             }
         }
-        Ok(true)
     }
 }

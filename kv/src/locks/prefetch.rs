@@ -20,7 +20,7 @@ use proto::{
 
 use crate::{
     LockedRow, PriorLocks, Result, RowLock, Txn,
-    lock_requests::{self, Answer, Granted, LockBatch, Until},
+    locks::requests::{self, Answer, Granted, LockBatch, Until},
 };
 
 /// Rows whose locks are prefetched at once.
@@ -112,7 +112,7 @@ impl<'t> Prefetch<'t> {
         for (mode, keys) in &mut wanted {
             keys.sort_unstable();
             keys.dedup();
-            keys.retain(|key| !txn.has_written(key, *mode) && txn.prefetched.covering(key, *mode).is_none());
+            keys.retain(|key| !txn.has_written(key, *mode) && txn.locks.prefetched.covering(key, *mode).is_none());
         }
         let keys = || wanted.iter().flat_map(|(_, keys)| keys);
         let is_near = |key: &Bytes| txn.client.is_near(txn.client.ranges().route(key).node);
@@ -153,17 +153,21 @@ impl<'t> Prefetch<'t> {
             txn.client.inner.releasing.wait(Some(batch.keys)).await;
         }
         let beginning = txn.beginning();
-        let (requested, beginning) = tokio::join!(lock_requests::request(txn, &mut batches), beginning);
+        let (requested, beginning) = tokio::join!(requests::request(txn, &mut batches), beginning);
         requested?;
         txn.begin_at(beginning?);
         for LockBatch { keys, lock, answers, .. } in &batches {
             for (key, answer) in keys.iter().zip(answers) {
-                let before = txn.prefetched.rows.get(key).map(|held| held.mode);
-                let modes = before.into_iter().chain(txn.locks.get(key).map(|grant| grant.mode));
+                let before = txn.locks.prefetched.rows.get(key).map(|held| held.mode);
+                let modes = before.into_iter().chain(txn.locks.rows.get(key).map(|grant| grant.mode));
                 let mode = modes.fold(lock.mode, LockMode::with);
                 let granted = match answer {
                     // The mode of a key that was skipped before is only what may be held.
-                    Some(Answer::Granted(_)) if before.is_some() && txn.prefetched.rows[key].granted.is_none() => None,
+                    Some(Answer::Granted(_))
+                        if before.is_some() && txn.locks.prefetched.rows[key].granted.is_none() =>
+                    {
+                        None
+                    }
                     Some(Answer::Granted(granted)) => Some(granted.clone()),
                     Some(Answer::Skipped) if notes_skipped && before.is_none() => None,
                     _ => continue,
@@ -171,7 +175,7 @@ impl<'t> Prefetch<'t> {
                 if granted.is_some() {
                     txn.guard(key, lock.mode.table_mode());
                 }
-                txn.prefetched.rows.insert(key.clone(), Held { mode, granted, is_confirmed: false });
+                txn.locks.prefetched.rows.insert(key.clone(), Held { mode, granted, is_confirmed: false });
             }
         }
         Ok(batches)
@@ -179,14 +183,14 @@ impl<'t> Prefetch<'t> {
 
     /// The committed value of a prefetched key, if it has one.
     pub fn value(&self, key: &Bytes) -> Option<&Bytes> {
-        let newest = &self.0.prefetched.rows.get(key)?.granted.as_ref()?.newest;
+        let newest = &self.0.locks.prefetched.rows.get(key)?.granted.as_ref()?.newest;
         newest.present.then_some(&newest.value)
     }
 
     /// Says that a prefetched key keeps its value for as long as another one is locked, which is prefetched too. Reads of its newest
     /// version are answered here then.
     pub fn confirm(&mut self, key: &Bytes, protected_by: &Bytes) {
-        let prefetched = &mut self.0.prefetched;
+        let prefetched = &mut self.0.locks.prefetched;
         if prefetched.answer(protected_by, LockMode::ForShare).is_some() {
             prefetched.rows.entry(key.clone()).and_modify(|held| held.is_confirmed = true);
         }
@@ -194,12 +198,12 @@ impl<'t> Prefetch<'t> {
 
     /// Says that a key which another one protects may have changed.
     pub fn forget(&mut self, key: &Bytes) {
-        self.0.prefetched.forget(key);
+        self.0.locks.prefetched.forget(key);
     }
 
     /// Takes a prefetched KEY SHARE lock. Its value may be outdated in all but the columns that this mode protects.
     pub fn share_key(&mut self, key: &Bytes) -> Result<Option<LockedRow>> {
-        let Some(granted) = self.0.prefetched.covering(key, LockMode::KeyShare).cloned() else { return Ok(None) };
+        let Some(granted) = self.0.locks.prefetched.covering(key, LockMode::KeyShare).cloned() else { return Ok(None) };
         self.0.log_rows(std::slice::from_ref(key), LockMode::KeyShare);
         self.0.granted(key, granted, LockMode::KeyShare).map(Some)
     }
@@ -207,12 +211,12 @@ impl<'t> Prefetch<'t> {
     /// Gives back what the transaction has not asked for, or has released again.
     pub async fn end(&mut self) {
         let txn = &mut *self.0;
-        if txn.prefetched.is_empty() {
+        if txn.locks.prefetched.is_empty() {
             return;
         }
-        txn.prefetched.ends += 1;
-        let unused = std::mem::take(&mut txn.prefetched.rows).into_iter().filter_map(|(key, held)| {
-            let used = txn.locks.get(&key).map(|grant| grant.mode);
+        txn.locks.prefetched.ends += 1;
+        let unused = std::mem::take(&mut txn.locks.prefetched.rows).into_iter().filter_map(|(key, held)| {
+            let used = txn.locks.rows.get(&key).map(|grant| grant.mode);
             used.is_none_or(|used| used.with(held.mode) != used).then_some((key, used))
         });
         let unused = PriorLocks::of_rows(unused.collect());
@@ -239,12 +243,12 @@ pub struct Lookahead {
 impl Lookahead {
     /// Before the first row.
     pub fn begin(txn: &Txn) -> Self {
-        Self { window: 0..0, ends: txn.prefetched.ends, is_outermost: txn.prefetched.is_empty() }
+        Self { window: 0..0, ends: txn.locks.prefetched.ends, is_outermost: txn.locks.prefetched.is_empty() }
     }
 
     /// The rows to prefetch for before the one at a position, of `count` in all.
     pub fn due(&mut self, txn: &Txn, at: usize, count: usize) -> Option<Range<usize>> {
-        let has_ended = std::mem::replace(&mut self.ends, txn.prefetched.ends) != txn.prefetched.ends;
+        let has_ended = std::mem::replace(&mut self.ends, txn.locks.prefetched.ends) != txn.locks.prefetched.ends;
         if !has_ended && self.window.contains(&at) {
             return None;
         }

@@ -2,8 +2,8 @@
 //!
 //! The prior state is noted before a request is sent, since one that fails may have been granted in part.
 //!
-//! A release is not acknowledged. If it is lost, the lock stays until the transaction ends. If it arrives after the key was locked
-//! again, the commit finds the lock missing and checks the row's version instead.
+//! A release is not acknowledged. If it is lost, the lock stays until the transaction ends. So it does if the release arrives
+//! after a later request for locks.
 
 use std::collections::BTreeMap;
 
@@ -58,7 +58,7 @@ impl PriorLocks {
 impl Txn {
     /// The present locks on those keys that a request for `mode` would change.
     pub fn prior_locks<'k>(&self, keys: impl IntoIterator<Item = &'k Bytes>, mode: LockMode) -> PriorLocks {
-        let prior = |key: &Bytes| match self.locks.get(key).map(|grant| grant.mode) {
+        let prior = |key: &Bytes| match self.locks.rows.get(key).map(|grant| grant.mode) {
             None => Some((key.clone(), None)),
             Some(held) => (held.with(mode) != held).then(|| (key.clone(), Some(held.into()))),
         };
@@ -72,7 +72,7 @@ impl Txn {
                 self.log_table(&rows[0], mode.table_mode());
             }
             let prior = self.prior_locks(keys, mode);
-            self.lock_log.0.extend(prior.0);
+            self.locks.log.0.extend(prior.0);
         }
     }
 
@@ -80,13 +80,13 @@ impl Txn {
     pub(crate) fn log_table(&mut self, key: &Bytes, mode: TableMode) {
         if self.buffer.has_savepoints() {
             let prior = self.prior_tables([key], mode);
-            self.lock_log.0.extend(prior.0);
+            self.locks.log.0.extend(prior.0);
         }
     }
 
     /// The present locks on the keys' tables that a request for `mode` would change.
     pub(crate) fn prior_tables<'k>(&self, keys: impl IntoIterator<Item = &'k Bytes>, mode: TableMode) -> PriorLocks {
-        let held = keys.into_iter().filter(|key| table_id(key).is_some()).map(|key| (key, self.tables.get(key)));
+        let held = keys.into_iter().filter(|key| table_id(key).is_some()).map(|key| (key, self.locks.tables.get(key)));
         let changed = held.filter(|(_, held)| held.is_none_or(|held| held.with(mode) != held));
         PriorLocks(changed.map(|(key, held)| (table_prefix(key), held.map(HeldMode::Table))).collect())
     }
@@ -94,7 +94,7 @@ impl Txn {
     /// Keeps the lock on a row that was locked for a write which will not come, as a locking read would have it.
     #[boxed::future]
     pub async fn only_lock(&mut self, key: &Bytes) {
-        let Some(grant) = self.locks.get(key) else { return };
+        let Some(grant) = self.locks.rows.get(key) else { return };
         let mode = grant.mode.only_locking();
         self.restore_locks(PriorLocks(vec![(key.clone(), Some(mode.into()))])).await;
     }
@@ -111,19 +111,19 @@ impl Txn {
                 continue;
             }
             self.forget_lock(&key, prior);
-            if self.prefetched.contains(&key) {
+            if self.locks.prefetched.contains(&key) {
                 continue;
             }
             let nodes =
-                if is_in_table(&key) { vec![self.client.ranges().route(&key).node] } else { self.lock_spans.known() };
+                if is_in_table(&key) { vec![self.client.ranges().route(&key).node] } else { self.locks.sites.known() };
             for node in nodes {
                 requests.entry((node, prior.map(HeldMode::code))).or_default().push(key.clone());
             }
         }
         let mut releases = Vec::new();
         for ((node, keep_mode), keys) in requests {
-            let kept = kv::ReleaseLocks { keep_share: keep_mode.is_some(), keep_mode, ..kv::ReleaseLocks::default() };
-            let release = |keys: &[Bytes]| (node, kv::ReleaseLocks { keys: keys.to_vec(), ..kept.clone() });
+            let kept = keep_mode.and_then(HeldMode::from_code);
+            let release = |keys: &[Bytes]| (node, self.locks.sites.release_of(keys.to_vec(), kept));
             releases.extend(keys.chunks(RELEASED_KEYS_MAX).map(release));
         }
         self.client.send_releases(self.id, releases).await;
@@ -131,14 +131,14 @@ impl Txn {
 
     fn forget_lock(&mut self, key: &Bytes, prior: Prior) {
         if let Some(HeldMode::Row(mode)) = prior {
-            self.locks.entry(key.clone()).and_modify(|grant| grant.mode = mode);
+            self.locks.rows.entry(key.clone()).and_modify(|grant| grant.mode = mode);
         } else if is_in_table(key) {
-            self.locks.remove(key);
+            self.locks.rows.remove(key);
         } else if let Some(table) = table_id(key) {
-            self.tables.restore(key, if let Some(HeldMode::Table(mode)) = prior { Some(mode) } else { None });
-            let kept = self.tables.strongest(table);
+            self.locks.tables.restore(key, if let Some(HeldMode::Table(mode)) = prior { Some(mode) } else { None });
+            let kept = self.locks.tables.strongest(table);
             if kept < Some(TableMode::Frozen) {
-                self.exclusive_locks.release(table);
+                self.locks.exclusive.release(table);
             }
             let least = |guard: &kv::Guard| if guard.only_locks { TableMode::Locking } else { TableMode::Writing };
             self.guards.retain(|guard| guard.table != table || kept >= Some(least(guard)));
