@@ -2,14 +2,18 @@
 //!
 //! The shard's leader is asked once to close a timestamp and names the position of its log from which on any replica has all
 //! of it (see the shard's `closing`). This process keeps that for later reads; with the leader lost, its followers still
-//! answer at or below what is closed. A follower that cannot answer leaves it to the leader.
+//! answer at or below what is closed. A follower that cannot answer leaves it to the leader. Stale reads have shards closed ahead of
+//! their need, so that they go on for most of their staleness without a majority.
 
 use std::{
-    sync::{Arc, atomic::AtomicU64},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
-use ahash::AHashMap;
+use ahash::{AHashMap, AHashSet};
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use proto::{
@@ -28,6 +32,8 @@ use crate::{
 /// How far behind the newest timestamp shards are closed: followers have most of that already, and whoever reads a little
 /// later needs no further answer.
 const CLOSE_LAG_MS: u64 = 1000;
+/// The part of its staleness after which a read has the present asked for again.
+const SAMPLES_PER_STALENESS: u32 = 8;
 /// Snapshots of up to this age are never collected: the cluster's safe point stays farther behind (`RETENTION_MIN_S`).
 const KEPT_MS: u64 = 25_000;
 
@@ -35,12 +41,15 @@ const KEPT_MS: u64 = 25_000;
 #[derive(Default)]
 pub(crate) struct Past {
     closed: Mutex<AHashMap<ShardId, Closed>>,
+    /// Shards that are being closed ahead.
+    closing: Mutex<AHashSet<ShardId>>,
     /// For each shared volume: a standby in this process, and up to when it can answer.
     standbys: Mutex<AHashMap<NodeId, (NodeId, Timestamp)>>,
     /// Nodes at the place of this one.
     neighbours: ArcSwap<Vec<NodeId>>,
     /// A timestamp, and when it was asked for.
     sample: Mutex<Option<(Timestamp, Instant)>>,
+    is_sampling: AtomicBool,
     /// See [`Client::history_seconds`].
     pub(crate) history_ms: AtomicU64,
 }
@@ -79,18 +88,31 @@ impl Client {
     #[boxed::future]
     pub async fn stale_timestamp(&self, staleness: Duration) -> Result<Timestamp> {
         let known = *self.inner.past.sample.lock();
-        let (sample, since) = match known.filter(|(_, since)| since.elapsed() < staleness / 2) {
+        let (sample, since) = match known.filter(|(_, since)| since.elapsed() < staleness) {
             Some(known) => known,
-            None => {
-                let since = Instant::now();
-                let sample = self.timestamp().await?;
-                *self.inner.past.sample.lock() = Some((sample, since));
-                (sample, since)
-            }
+            None => self.sample().await?,
         };
+        if since.elapsed() > staleness / SAMPLES_PER_STALENESS
+            && !self.inner.past.is_sampling.swap(true, Ordering::AcqRel)
+        {
+            let client = self.clone();
+            tokio::spawn(async move {
+                if let Err(error) = client.sample().await {
+                    tracing::debug!(%error, "stale reads go on with an older timestamp");
+                }
+                client.inner.past.is_sampling.store(false, Ordering::Release);
+            });
+        }
         // The present is not later than this: the sample was handed out after it was asked for.
         let present = sample.millis() + since.elapsed().as_millis() as u64;
         Ok(Timestamp::from_millis(present.saturating_sub(staleness.as_millis() as u64)).min(sample))
+    }
+
+    async fn sample(&self) -> Result<(Timestamp, Instant)> {
+        let since = Instant::now();
+        let sample = (self.timestamp().await?, since);
+        *self.inner.past.sample.lock() = Some(sample);
+        Ok(sample)
     }
 
     /// Makes sure that what a registered snapshot sees is still there, everywhere, and stays there. `now` is the present.
@@ -110,7 +132,14 @@ impl Client {
         {
             return Ok(Some((*standby, kv::STANDBY_INDEX)));
         }
-        let Some(node) = self.near(route) else { return Ok(None) };
+        let Some(node) = self.near(route) else {
+            // A leader in this process may lose its majority too.
+            let has_followers = self.is_near(route.node) && route.replicas.len() > 1;
+            return Ok(has_followers.then(|| self.closed_index(route, ts)).flatten().map(|index| (route.node, index)));
+        };
+        if let Some(index) = self.closed_index(route, ts) {
+            return Ok(Some((node, index)));
+        }
         Ok(match self.close(route, ts).await? {
             Routed::Done(index) => Some((node, index)),
             Routed::Stale(_) => None,
@@ -167,14 +196,37 @@ impl Client {
         (nearest != route.node).then_some(nearest)
     }
 
-    /// The index from which on a shard's log has everything up to a timestamp, as its leader says or has said.
-    async fn close(&self, route: &Route, ts: Timestamp) -> Result<Routed<u64>> {
-        let known = self.inner.past.closed.lock().get(&route.shard).copied();
-        if let Some(known) = known.filter(|known| known.epoch == route.epoch && known.ts >= ts) {
-            return Ok(Routed::Done(known.index));
-        }
+    /// Up to where shards are closed at least.
+    fn closable(&self) -> Timestamp {
         let newest = self.inner.past.sample.lock().map_or(Timestamp::ZERO, |(sample, _)| sample);
-        let ts = ts.max(Timestamp::from_millis(newest.millis().saturating_sub(CLOSE_LAG_MS)));
+        Timestamp::from_millis(newest.millis().saturating_sub(CLOSE_LAG_MS))
+    }
+
+    /// The index from which on a shard's log has everything up to a timestamp, if its leader has said so. Has it closed further ahead.
+    fn closed_index(&self, route: &Route, ts: Timestamp) -> Option<u64> {
+        let past = &self.inner.past;
+        let known =
+            past.closed.lock().get(&route.shard).copied().filter(|known| known.epoch == route.epoch && known.ts >= ts);
+        let is_due = match known {
+            Some(known) => known.ts.millis() + CLOSE_LAG_MS < self.closable().millis(),
+            // For a far leader the caller does it, and waits.
+            None => self.is_near(route.node) && ts < self.closable(),
+        };
+        if is_due && past.closing.lock().insert(route.shard) {
+            let (client, route) = (self.clone(), route.clone());
+            tokio::spawn(async move {
+                if let Err(error) = client.close(&route, ts).await {
+                    tracing::debug!(shard = %route.shard, %error, "a shard was not closed ahead");
+                }
+                client.inner.past.closing.lock().remove(&route.shard);
+            });
+        }
+        known.map(|known| known.index)
+    }
+
+    /// Asks the leader for that index.
+    async fn close(&self, route: &Route, ts: Timestamp) -> Result<Routed<u64>> {
+        let ts = ts.max(self.closable());
         let stale: Stale =
             match self.send(route, TxnId::default(), request::Body::Close(kv::Close { ts: ts.0 })).await? {
                 Routed::Done(response::Body::Closed(closed)) => {
