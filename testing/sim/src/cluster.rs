@@ -34,6 +34,7 @@ pub struct Cluster {
     pub(crate) network: Network,
     pub(crate) trace: Trace,
     pub(crate) has_regions: bool,
+    seed: u64,
     /// Among them those that were replaced, and spare ones for successors.
     machines: BTreeMap<u64, Machine>,
     /// The others.
@@ -62,7 +63,22 @@ impl Cluster {
         let machines = (1..=count + DAMAGED_MAX).map(&mut machine).collect();
         let members = Mutex::new((1..=count).collect());
         let (random, violations) = (Mutex::new(random), Mutex::default());
-        Arc::new(Self { network, trace, has_regions, machines, members, random, violations, _directory: directory })
+        Arc::new(Self {
+            network,
+            trace,
+            has_regions,
+            seed,
+            machines,
+            members,
+            random,
+            violations,
+            _directory: directory,
+        })
+    }
+
+    /// What determines the simulation.
+    pub fn seed(&self) -> u64 {
+        self.seed
     }
 
     /// Draws from the seed's generator.

@@ -28,6 +28,8 @@ pub trait Workloads: Sized {
     const DAMAGES: bool;
     /// Whether the machines are in three regions.
     const REGIONS: bool = false;
+    /// Whether they do all their work in [`Self::check`], on three nodes, and strike faults themselves.
+    const IS_SCRIPTED: bool = false;
     /// The stack that they need.
     const STACK_BYTES: usize;
 
@@ -76,11 +78,18 @@ pub(crate) fn simulate<W: Workloads>(seed: u64, runtime: fn() -> Runtime) -> Rep
 }
 
 async fn run<W: Workloads>(seed: u64) -> Report {
-    let cluster = Cluster::new(if seed < SEEDS_OF_THREE { 3 } else { 3 + seed % 3 }, W::REGIONS, seed);
+    let cluster =
+        Cluster::new(if seed < SEEDS_OF_THREE || W::IS_SCRIPTED { 3 } else { 3 + seed % 3 }, W::REGIONS, seed);
     // Not before: the names of temporary files are seeded by the clock, and those of two processes would collide.
     let _time = Simulated::begin();
     let chance = |times, of| cluster.random(|random| random.random_ratio(times, of));
     cluster.form().await;
+    if W::IS_SCRIPTED {
+        cluster.until("every shard has its replicas", || is_replicated(&cluster)).await;
+        let operations = Box::pin(W::prepare(&cluster, Arc::default()).await.check(&cluster)).await;
+        check::quiet(&cluster).await;
+        return report(&cluster, operations);
+    }
     if chance(1, 3) {
         let small = |client: kv::Client| async move {
             let setting = Setting { name: SHARD_MAX_BYTES.to_owned(), value: Some("1".to_owned()) };
@@ -110,6 +119,10 @@ async fn run<W: Workloads>(seed: u64) -> Report {
     check::quiet(&cluster).await;
     check::remembered(&cluster, &replicas);
     check::voters_stay(&cluster).await;
+    report(&cluster, operations)
+}
+
+fn report(cluster: &Cluster, operations: (usize, usize)) -> Report {
     panics::take().into_iter().for_each(|panic| cluster.violation(panic));
     Report { violations: cluster.violations(), operations, trace: cluster.trace.take() }
 }

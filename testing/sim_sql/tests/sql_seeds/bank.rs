@@ -11,7 +11,10 @@ use sql_error::SqlState;
 use tokio::time::Instant;
 use types::Datum;
 
-use crate::connection::{Answer, Connection, STATEMENT_MAX, integers};
+use crate::{
+    connection::{Answer, Connection, integers},
+    engines::STATEMENT_MAX,
+};
 
 /// Most transfers are between the first so many accounts.
 const HOT_ACCOUNTS: i64 = 12;

@@ -17,10 +17,9 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use types::Datum;
 
-use crate::engines::Engines;
+pub(crate) use crate::engines::Rows;
+use crate::engines::{Engines, STATEMENT_MAX, execute};
 
-/// A statement that takes longer than all retries together hangs.
-pub(crate) const STATEMENT_MAX: Duration = Duration::from_secs(120);
 /// After these the transaction has certainly not committed.
 const REFUSALS: [SqlState; 4] =
     [SqlState::SerializationFailure, SqlState::DeadlockDetected, SqlState::LockNotAvailable, SqlState::QueryCanceled];
@@ -32,7 +31,6 @@ const RECONNECT_IN: u32 = 5;
 const TIMEOUT_IN: u32 = 6;
 const TIMEOUTS_MS: [u32; 8] = [1, 2, 4, 7, 12, 20, 50, 200];
 
-pub(crate) type Rows = Vec<Vec<Datum>>;
 /// The error says what became of the statement, if it was one that commits.
 pub(crate) type Answer<T = Rows> = Result<T, Outcome>;
 
@@ -184,20 +182,6 @@ impl Connection {
         // What a process that has crashed still computes reaches no client.
         over.run_until_cancelled(work).await.filter(|_| !over.is_cancelled())
     }
-}
-
-/// Runs one statement as the simple query protocol does.
-async fn execute(session: &mut Session, text: &str) -> SqlResult<Rows> {
-    let [statement] = &session.parse(text)?[..] else { panic!("{text} is one statement") };
-    let prepared = Box::pin(session.prepare_parsed(statement)).await?;
-    let outcome = Box::pin(session.execute_with(&prepared, Vec::new(), session::Columns::WithRows)).await?;
-    let mut all = Vec::new();
-    if let session::Outcome::Rows { fields, mut rows } = outcome {
-        while let Some(batch) = rows.next().await? {
-            all.extend(batch.datums(&fields, 0..batch.rows())?);
-        }
-    }
-    Ok(all)
 }
 
 /// Rows of so many integers each, in order.

@@ -16,9 +16,14 @@ use session::{Engine, EngineOptions, Session, SessionStart};
 use sql_error::SqlResult;
 use tokio::{sync::OnceCell, time::sleep};
 use tokio_util::sync::CancellationToken;
+use types::Datum;
 
 /// Far more often than in the server, so that it happens during the faults.
 const RECLAIM_INTERVAL: Duration = Duration::from_secs(3);
+/// A statement that takes longer than all retries together hangs.
+pub(crate) const STATEMENT_MAX: Duration = Duration::from_secs(120);
+
+pub(crate) type Rows = Vec<Vec<Datum>>;
 
 #[derive(Clone)]
 struct Process {
@@ -74,4 +79,18 @@ async fn reclaim(engine: &Engine) -> SqlResult<()> {
     engine.drop_abandoned_indexes().await?;
     Box::pin(engine.reclaim(engine.client().report_safe_point().await?)).await?;
     engine.release_unused_shards().await
+}
+
+/// Runs one statement as the simple query protocol does.
+pub(crate) async fn execute(session: &mut Session, text: &str) -> SqlResult<Rows> {
+    let [statement] = &session.parse(text)?[..] else { panic!("{text} is one statement") };
+    let prepared = Box::pin(session.prepare_parsed(statement)).await?;
+    let outcome = Box::pin(session.execute_with(&prepared, Vec::new(), session::Columns::WithRows)).await?;
+    let mut all = Vec::new();
+    if let session::Outcome::Rows { fields, mut rows } = outcome {
+        while let Some(batch) = rows.next().await? {
+            all.extend(batch.datums(&fields, 0..batch.rows())?);
+        }
+    }
+    Ok(all)
 }
