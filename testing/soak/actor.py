@@ -41,9 +41,9 @@ Answer = TypeVar("Answer")
 class Interrupted(Exception):
     """A statement has failed in a way that a correct database may."""
 
-    def __init__(self, message: str, outcome: Outcome) -> None:
+    def __init__(self, message: str, outcome: Outcome, sqlstate: str | None = None) -> None:
         super().__init__(message)
-        self.outcome = outcome
+        self.outcome, self.sqlstate = outcome, sqlstate
 
 
 class Abandoned(Exception):
@@ -151,7 +151,7 @@ class Session:
         state = error.sqlstate
         self._run.count("errors", state or "disconnected")
         if state in REFUSALS or state in refusals:
-            return Interrupted(text, Outcome.ABORTED)
+            return Interrupted(text, Outcome.ABORTED, state)
         is_disconnected = state is None and isinstance(error, psycopg.OperationalError)
         if is_disconnected or state in INTERRUPTIONS or (state == DATA_CORRUPTED and self._run.cluster.is_damaged):
             self.close()

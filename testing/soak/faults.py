@@ -12,7 +12,8 @@ from nodes import Member
 from tables import IDS, TABLES
 
 # How often each kind is in a deck, which is shuffled and played to its end.
-FAULTS = {"kill": 3, "pause": 3, "partition": 3, "restart": 1, "kill-all": 1, "lose-disk": 1, "damage": 1}
+FAULTS = {"kill": 3, "pause": 3, "partition": 3, "restart": 1, "kill-all": 1, "lose-disk": 1, "damage": 1, "leap": 2}
+CLOCK_MEMORY_SECONDS = 4
 # An order is refused if its shard or node is gone, has a job, or does not allow it at the moment.
 ORDER_REFUSALS = ("42704", "55006", "55000")
 
@@ -82,6 +83,13 @@ class Nemesis(Actor):
         victim.pause()
         self.last()
         victim.resume()
+
+    def leap(self, victim: Member) -> None:
+        victim.set_clock(self.dice.choice([-1, 1]) * self.dice.choice([2, 600, 2 * 86400]))
+        self.last()
+        victim.set_clock(0)
+        # The cluster remembers a clock for some seconds, and two wrong ones are a majority.
+        time.sleep(CLOCK_MEMORY_SECONDS)
 
     def partition(self, victim: Member) -> None:
         others = [member.index for member in self.cluster.members if member is not victim]

@@ -2,6 +2,7 @@
 
 import os
 import signal
+import struct
 import subprocess
 import time
 from pathlib import Path
@@ -21,6 +22,9 @@ class Member(Node):
         self.index, self._network, self._seed = index, network, seed
         self._starts = self._log_start = 0
         self.must_run = self._is_closed = False
+        self._shim, self._clock = folder / "clock.so", folder / f"clock-{index + 1}"
+        self._clock.touch()
+        self.set_clock(0)
         more = ["--advertise-rpc", network.address(index), f"--scrub-interval={SCRUB_SECONDS}", "--stop-grace=1"]
         super().__init__(folder / f"node-{index + 1}", join, more)
 
@@ -31,6 +35,7 @@ class Member(Node):
         self._starts += 1
         pause_seed = (self._seed * 10 + self.index) * 1000 + self._starts
         environment = {**os.environ, "SHARDDB_PAUSE_SEED": str(pause_seed), "RUST_BACKTRACE": "1"}
+        environment |= {"LD_PRELOAD": str(self._shim), "CLOCK_OFFSET_FILE": str(self._clock)}
         with self.log.open("ab") as log:
             self._log_start = log.tell()
             self.process = subprocess.Popen(self.arguments, stdout=log, stderr=log, env=environment)
@@ -58,6 +63,11 @@ class Member(Node):
     def resume(self) -> None:
         self.process.send_signal(signal.SIGCONT)
 
+    def set_clock(self, seconds_ahead: int) -> None:
+        # In place, since the process has mapped the file.
+        with self._clock.open("r+b") as file:
+            file.write(struct.pack("q", seconds_ahead))
+
     def check_is_running(self) -> None:
         process = self.process
         if process.poll() is not None and self.must_run and process is self.process:
@@ -83,6 +93,8 @@ class Cluster:
         self.is_damaged = False
 
     def start(self, folder: Path, seed: int) -> None:
+        shim = Path(__file__).with_name("clock.c")
+        subprocess.run(["cc", "-Wall", "-Werror", "-shared", "-fPIC", "-o", folder / "clock.so", shim], check=True)
         deadline = time.monotonic() + PATIENCE_SECONDS
         for index in range(self.size):
             self.members.append(Member(folder, index, self.network, seed, self.members[0] if index else None))

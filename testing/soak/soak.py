@@ -18,6 +18,7 @@ from migrators import Migrator
 from model import Finding
 from nodes import Cluster
 from readers import Archivist, Auditor, Subscriber
+from rivals import SCHEMA, Grantor, Numberer, Parent
 from servers import PATIENCE_SECONDS, POSTGRESQL, Server, postgresql
 from tables import (
     DEFINITION,
@@ -44,6 +45,9 @@ PROGRESS = {
     ("checks", "restores"): 1,
     ("checks", "tables"): 3,
     ("checks", "indexes"): 1,
+    ("checks", "foreign keys"): 1,
+    ("checks", "sequences"): 1,
+    ("checks", "grants"): 1,
 }
 CHECKS = ["tables", "indexes", "columnar cache", "restores", "subscribers", "replicas", "sharddb check"]
 SUBSCRIBER_SETTINGS = [
@@ -121,6 +125,9 @@ def play(run: Run, server: Server, seconds: float) -> None:
         Loader(run),
         Auditor(run, "auditor"),
         Placer(run, "placer"),
+        Parent(run, "parent"),
+        Numberer(run, "numberer"),
+        Grantor(run, "grantor"),
     ]
     actors += [Migrator(run, number) for number in range(MIGRATORS)]
     actors += [Nemesis(run)] if run.faults else []
@@ -146,6 +153,7 @@ def create_schema(run: Run) -> None:
         f"CREATE TABLE IF NOT EXISTS {SHARED} {SHARED_DEFINITION}",
         f"INSERT INTO {SHARED} SELECT generate_series(0, {SHARED_ROWS - 1}) ON CONFLICT DO NOTHING",
         f"CREATE TABLE IF NOT EXISTS {JOURNAL} {JOURNAL_DEFINITION} WITH (shards = 2)",
+        *SCHEMA,
         "ALTER SYSTEM SET ttl_naptime = '5s'",
         "ALTER SYSTEM SET autovacuum_naptime = '10s'",
     ]
