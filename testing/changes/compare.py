@@ -19,7 +19,7 @@ from pathlib import Path
 
 from cases import SCRIPTS_PER_SCHEMA, case_of
 from connection import SUCCESS, Refused
-from databases import SELF_CHECK, SHARDDB_MODES, Databases, databases, keep_data_in
+from databases import ALTERNATING, SELF_CHECK, SHARDDB_MODES, Databases, databases, keep_data_in
 from features import MEETINGS_MIN, Coverage, F
 from judge import REPLAYS_MAX, Agreement, Difference, Judge
 from model import Case, family
@@ -159,7 +159,7 @@ def main() -> int:
     add(
         "--modes",
         nargs="+",
-        choices=[*SHARDDB_MODES, SELF_CHECK],
+        choices=[*SHARDDB_MODES, ALTERNATING, SELF_CHECK],
         default=SHARDDB_MODES,
         help=f"`{SELF_CHECK}` checks the comparison itself",
     )

@@ -1,6 +1,8 @@
 """A thin client over libpq that returns each result as text, errors included, and keeps what the server said."""
 
+import re
 import select
+from collections import deque
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
@@ -55,6 +57,9 @@ class Connection:
         self.error = ""
         self.prepared: dict[str, bytes] = {}
         self.pq.notice_handler = lambda notice: self.notices.append(text_of(notice))
+
+    def close(self) -> None:
+        self.pq.finish()
 
     @property
     def is_idle(self) -> bool:
@@ -132,3 +137,57 @@ class Connection:
             self.prepared[sql] = name
         self.pq.send_query_prepared(self.prepared[sql], [])
         return self.checked(list(self.answers()))
+
+
+class AlternatingConnection(Connection):
+    """Sends each transaction to the next of several nodes, and settings to all of them."""
+
+    def __init__(self, urls: Sequence[str]) -> None:
+        super().__init__(urls[0])
+        others = [Connection(url) for url in urls[1:]]
+        for other in others:
+            other.pq.notice_handler = self.pq.notice_handler
+        self.waiting = deque((other.pq, other.prepared) for other in others)
+        # A RESET inside a transaction, whose rollback may bring back what a transaction at another node has set here.
+        self.reset = ""
+
+    def turn(self) -> None:
+        self.waiting.append((self.pq, self.prepared))
+        self.pq, self.prepared = self.waiting.popleft()
+
+    def alternate(self) -> None:
+        if self.is_idle:
+            if self.reset:
+                super().simple(self.reset)
+            self.reset = ""
+            self.turn()
+
+    def simple(self, sql: str, copy_data: str = "") -> list[Answer]:
+        if re.match(r"(SET|RESET) (?!LOCAL|CONSTRAINTS)", sql):
+            if self.reset and self.is_idle:
+                self.alternate()
+            self.reset = sql if sql.startswith("RESET") and not self.is_idle else ""
+            for _ in self.waiting.copy():
+                self.turn()
+                super().simple(sql)
+            self.turn()
+        else:
+            self.alternate()
+        return super().simple(sql, copy_data)
+
+    def extended(self, sql: str, parameters: Parameters) -> list[Answer]:
+        self.alternate()
+        return super().extended(sql, parameters)
+
+    def pipeline(self, statements: Sequence[tuple[str, Parameters]]) -> list[Answer]:
+        self.alternate()
+        return super().pipeline(statements)
+
+    def must_prepared(self, sql: str) -> Rows:
+        self.alternate()
+        return super().must_prepared(sql)
+
+    def close(self) -> None:
+        for connection, _ in self.waiting:
+            connection.finish()
+        super().close()

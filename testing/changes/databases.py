@@ -20,6 +20,8 @@ from player import Player
 SHARDDB_MODES = ["plain", "sharded", "shortcuts", "thresholds"]
 # Checks the judge: a second database of PostgreSQL, with random physical orders and plans, must never be found to differ.
 SELF_CHECK = "postgresql"
+# Each transaction runs on the next node.
+ALTERNATING = "alternating"
 SHARDING = "SET sharddb.default_shards = 3"
 SHORTCUTS = [
     "batches",
@@ -31,6 +33,7 @@ SHORTCUTS = [
     "bulk_writes",
     "deferred_inserts",
     "dequeue",
+    "sequence_blocks",
 ]
 # For a mode, its setting and the values from which a seed chooses.
 SETTINGS = {"shortcuts": ("sharddb.disabled_shortcuts", [*SHORTCUTS, *["all"] * 4]), "thresholds": ("sharddb.small_thresholds", ["on"])}
@@ -87,6 +90,11 @@ class Databases:
             plain = Player(new_database(nodes[-1], "plain", *settings), False)
             self.players |= dict.fromkeys(SHARDDB_MODES, plain)
             self.players["sharded"] = Player(new_database(nodes[-1], "sharded", *settings), False, SHARDING)
+        if ALTERNATING in modes:
+            if len(nodes) < 2:
+                raise SystemExit(f"the mode `{ALTERNATING}` needs several nodes")
+            url = new_database(nodes[-1], ALTERNATING, *settings, "sharddb.disabled_shortcuts = sequence_blocks")
+            self.players[ALTERNATING] = Player(url, False, others=[node.url(ALTERNATING) for node in nodes[:-1]])
         for mode in SETTINGS.keys() & modes:
             require_setting(self.players[mode].connection, mode)
 

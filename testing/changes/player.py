@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from itertools import groupby
 from random import Random
 
-from connection import SUCCESS, Answer, Connection, Parameters, Refused
+from connection import SUCCESS, AlternatingConnection, Answer, Connection, Parameters, Refused
 from markup import literal, render
 from model import (
     BEFORE_STATEMENT,
@@ -79,10 +79,10 @@ def with_statement_triggers_first(log: tuple[str, ...]) -> tuple[str, ...]:
 
 
 class Player:
-    def __init__(self, url: str, is_postgresql: bool, creation: str = "") -> None:
-        """`creation` is a setting under which the tables are created."""
-        self.url, self.is_postgresql, self.creation = url, is_postgresql, creation
-        self.connection = Connection(url)
+    def __init__(self, url: str, is_postgresql: bool, creation: str = "", others: Sequence[str] = ()) -> None:
+        """`creation` is a setting under which the tables are created. Transactions alternate between `url` and the `others`."""
+        self.url, self.is_postgresql, self.creation, self.others = url, is_postgresql, creation, others
+        self.connection = self.connect()
         # The definitions in the database, unless a script has changed them, and the server's errors for those that it refused.
         self.built: tuple[Definition, ...] | None = None
         self.refused: dict[Definition, Refused] = {}
@@ -93,9 +93,12 @@ class Player:
         for name in EXTENSIONS:
             self.connection.must(f"CREATE EXTENSION IF NOT EXISTS {name} SCHEMA public")
 
+    def connect(self) -> Connection:
+        return AlternatingConnection([self.url, *self.others]) if self.others else Connection(self.url)
+
     def reconnect(self) -> None:
-        self.connection.pq.finish()
-        self.connection, self.built = Connection(self.url), None
+        self.connection.close()
+        self.connection, self.built = self.connect(), None
 
     def await_recovery(self) -> None:
         eventually("the recovery of a server", lambda: pq.PGconn.ping(self.url.encode()) == pq.Ping.OK)
