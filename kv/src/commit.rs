@@ -9,6 +9,7 @@ use tokio::sync::{oneshot, watch};
 
 use crate::{
     Client, Error, Isolation, PendingSplit, Result, Route, Txn,
+    in_flight::InFlight,
     intents::Flushed,
     locks::{proof::Claims, sites::LockSites},
     one_phase::OnePhase,
@@ -49,11 +50,9 @@ impl Txn {
     }
 
     async fn commit_writes(&mut self) -> Result<Option<Timestamp>> {
-        let settled = self.settle_pipelined().await;
-        if !matches!(settled, Ok(true)) {
+        if let Err(error) = InFlight::settle_whole(self).await {
             self.undo().await;
-            let forgotten = Error::Internal("a pipelined insert was not settled by its statement".to_owned());
-            return Err(settled.err().unwrap_or(forgotten));
+            return Err(error);
         }
         if !self.has_writes() {
             return self.commit_locks().await.map(|()| None);
@@ -131,13 +130,10 @@ impl Txn {
     }
 
     fn undoing(&mut self) -> impl Future<Output = ()> + use<> {
-        let (pipelined, flushed, lock_sites) =
-            (self.pipelined.take(), self.flushed.take(), std::mem::take(&mut self.locks.sites));
-        let (client, id) = (self.client.clone(), self.id);
+        let (in_flight, lock_sites) = (std::mem::take(&mut self.in_flight), std::mem::take(&mut self.locks.sites));
+        let (client, id, flushed) = (self.client.clone(), self.id, self.flushed.take());
         async move {
-            if let Some(pipelined) = pipelined {
-                pipelined.end().await;
-            }
+            in_flight.end().await;
             undo(client, id, flushed, lock_sites).await;
         }
     }
@@ -220,10 +216,6 @@ impl Txn {
     /// Hands everything that the transaction has done to a task of its own.
     pub(crate) fn hand_over(&mut self, changes: Changes) -> Result<TwoPhase> {
         let flushed = self.flushed.take();
-        assert!(
-            flushed.as_ref().is_none_or(|flushed| flushed.pending.is_none()),
-            "a flush has ended before the commit"
-        );
         // One whose version the transaction knows, if there is one. At this node its record is decided a round trip sooner.
         let is_new = |write: &kv::Write| !changes.may_guard || self.generated.as_ref() == Some(&write.key);
         let known = || changes.writes.iter().filter(|write| write.locked_version != LOCKED_ELSEWHERE || is_new(write));
@@ -259,7 +251,7 @@ impl Txn {
 
     /// Takes out what a commit is about.
     pub(crate) fn take_changes(&mut self) -> Changes {
-        assert!(self.pipelined.is_none(), "a pipelined insert or load is settled before the transaction commits");
+        assert!(self.in_flight.is_idle(), "a batch is settled before the transaction commits");
         let may_guard = self.locks.rows.values().any(|grant| grant.mode != kv::LockMode::KeyShare);
         let writes = self.buffer.take_all().map(|write| self.locks.take_write(write)).collect();
         Changes { writes, locked: self.locks.take_claims(), may_guard }
@@ -276,10 +268,7 @@ pub(crate) struct Changes {
 }
 
 /// Aborts what was flushed and frees the locks.
-async fn undo(client: Client, id: TxnId, mut flushed: Option<Flushed>, lock_sites: LockSites) {
-    if let Some(pending) = flushed.as_mut().and_then(|flushed| flushed.pending.take()) {
-        pending.end().await;
-    }
+async fn undo(client: Client, id: TxnId, flushed: Option<Flushed>, lock_sites: LockSites) {
     if let Some(flushed) = flushed
         && let Some(decided) = record_abort(&client, id, &flushed.primary, flushed.spans.clone()).await
     {

@@ -8,8 +8,8 @@ use proto::kv;
 use crate::{
     Attempts, Prefetch, Result, Txn,
     buffer::Buffered,
+    in_flight::InFlight,
     intents::{Flushed, IntentRequest, IntentSender},
-    pipelined_flushes::PendingFlush,
 };
 
 pub(crate) struct Flush {
@@ -22,16 +22,10 @@ pub(crate) struct Flush {
     pub(crate) locked: Arc<[Bytes]>,
 }
 
-impl std::fmt::Debug for Flush {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Flush").field("locked", &self.locked.len()).finish_non_exhaustive()
-    }
-}
-
 impl Flush {
     /// Empties a transaction's buffer; `None` if it was empty. Only without open savepoints.
     pub(crate) async fn of_buffer(txn: &mut Txn) -> Result<Option<Self>> {
-        PendingFlush::settle(txn).await?;
+        InFlight::settle(txn).await?;
         // Its versions would be outdated by the intents.
         Prefetch::of(txn).end().await;
         let Some(first) = txn.buffer.ends().map(|(first, _)| first.clone()) else { return Ok(None) };

@@ -25,7 +25,6 @@ use crate::{
     flush::Flush,
     intent_readers::{IntentReaders, would_show},
     order::sort_by_key,
-    pipelined_flushes::PendingFlush,
     reads::point_span,
     retry::Stale,
 };
@@ -55,7 +54,6 @@ pub(crate) struct Flushed {
     /// A written key of each table at each shard, by these.
     pub(crate) samples: BTreeMap<(ShardId, Bytes), Bytes>,
     pub(crate) readers: IntentReaders,
-    pub(crate) pending: Option<PendingFlush>,
     heartbeat: AbortHandle,
 }
 
@@ -63,8 +61,8 @@ impl Flushed {
     /// Before a transaction's first flush.
     pub(crate) fn new(txn: &Txn, primary: Bytes, begun_ms: u64) -> Self {
         let heartbeat = tokio::spawn(keep_alive(txn.client.clone(), txn.id, primary.clone())).abort_handle();
-        let (spans, batches, intents, samples, readers, pending) = Default::default();
-        Self { primary, spans, begun_ms, batches, intents, samples, readers, pending, heartbeat }
+        let (spans, batches, intents, samples, readers) = Default::default();
+        Self { primary, spans, begun_ms, batches, intents, samples, readers, heartbeat }
     }
 
     fn covers(&self, key: &Bytes) -> bool {
@@ -117,7 +115,6 @@ impl Txn {
 
     /// The same before the commit, when nobody can go back to a savepoint any more: a shard takes only so much at once.
     pub(crate) async fn relieve_for_commit(&mut self) -> Result<()> {
-        PendingFlush::settle(self).await?;
         self.buffer.release_all();
         self.flushed.iter_mut().for_each(|flushed| flushed.readers = IntentReaders::default());
         crate::journal::reserve_if_long(self).await?;
@@ -141,10 +138,10 @@ impl Txn {
 
     /// For the next batch of writes.
     pub(crate) fn intent_sender(&mut self, primary: Bytes) -> IntentSender {
+        assert!(self.in_flight.is_idle(), "a batch is settled before other intents are sent");
         let (mut begun_ms, mut batch) = (0, 0);
         if let Some(flushed) = &mut self.flushed {
             assert!(flushed.primary == primary, "the primary is fixed at the first flush");
-            assert!(flushed.pending.is_none(), "a flush has ended before other intents are sent");
             flushed.batches += 1;
             (begun_ms, batch) = (flushed.begun_ms, flushed.batches);
         }

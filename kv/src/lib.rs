@@ -31,6 +31,7 @@ mod export;
 mod fan_out;
 mod flush;
 mod history;
+mod in_flight;
 mod intent_readers;
 mod intents;
 mod journal;

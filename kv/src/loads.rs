@@ -8,6 +8,8 @@
 //! * A load is cut into smaller ones and never joined with others: what has arrived of it has arrived as a whole, and a shard
 //!   tells by one key.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use futures::{StreamExt, stream};
 use proto::{
@@ -19,9 +21,9 @@ use proto::{
 use crate::{
     Attempts, Client, Error, Isolation, NewKey, PackedKeys, RangeMap, Result, Route, Txn,
     client::{Routed, unexpected},
+    in_flight::{Answer, InFlight},
     intents::REQUESTS_MAX,
     order::sort_by_key,
-    pipelined_inserts::{PipelinedInsert, Settled},
 };
 
 /// Bytes of one load. Each becomes a file of the storage engine, so it is as large as the log may carry without making
@@ -58,9 +60,7 @@ impl Txn {
     /// The same for keys in order, which it takes if it answers true.
     #[boxed::future]
     pub async fn load_sorted(&mut self, new: &mut PackedKeys) -> Result<bool> {
-        if !self.settle_pipelined().await? {
-            return Err(Error::Internal("a pipelined insert was not settled by its statement".to_owned()));
-        }
+        InFlight::settle_whole(self).await?;
         // The first and the last key of each table.
         let mut ends: Vec<(&[u8], &[u8])> = Vec::new();
         let mut table: &[u8] = &[];
@@ -81,8 +81,8 @@ impl Txn {
         }
         ends.iter().for_each(|(first, last)| self.locks.exclusive.note_load(first, last));
         let tables = ends.iter().map(|(first, _)| Bytes::copy_from_slice(table_part(first))).collect();
-        let answer = tokio::spawn(carry_out(self.client.clone(), self.id, std::mem::take(new).into_bytes()));
-        self.pipelined = Some(PipelinedInsert { tables, unknown: Vec::new(), answer });
+        let entries = std::mem::take(new).into_bytes();
+        self.in_flight.begin(Arc::default(), carry_out(self.client.clone(), self.id, tables, entries));
         Ok(true)
     }
 
@@ -102,18 +102,38 @@ impl Txn {
     }
 }
 
+/// What a load came to.
+pub(crate) struct Loaded {
+    tables: Vec<Bytes>,
+    /// The newest of its versions.
+    loaded_at: Timestamp,
+    /// The keys that stand although others were taken; `None` if everything was free.
+    standing: Option<Vec<Bytes>>,
+}
+
+impl Loaded {
+    /// Answers false if a key was not free, and deletes the others then.
+    pub(crate) fn complete(self, txn: &mut Txn) -> bool {
+        self.tables.iter().for_each(|table| txn.guard(table, proto::TableMode::Writing));
+        txn.observe_load(self.loaded_at);
+        let is_whole = self.standing.is_none();
+        self.standing.into_iter().flatten().for_each(|key| txn.delete_guarded(key));
+        is_whole
+    }
+}
+
 /// Entries for one shard.
 pub(crate) struct Part {
     pub(crate) route: Route,
     pub(crate) entries: Bytes,
 }
 
-async fn carry_out(client: Client, txn: TxnId, entries: Bytes) -> Result<Settled> {
+async fn carry_out(client: Client, txn: TxnId, tables: Vec<Bytes>, entries: Bytes) -> Result<Answer> {
     let parts = cut(&client.ranges(), &entries);
     let sending = parts.into_iter().map(|part| send(&client, txn, part));
     let answers: Vec<Result<Sent>> =
         stream::iter(crate::fan_out::forked(sending.collect())).buffer_unordered(REQUESTS_MAX).collect().await;
-    let mut settled = Settled { is_load: true, ..Settled::default() };
+    let mut settled = Loaded { tables, loaded_at: Timestamp::ZERO, standing: None };
     let (mut loaded, mut whole) = (Vec::new(), true);
     for answer in answers {
         let sent = answer?;
@@ -127,7 +147,7 @@ async fn carry_out(client: Client, txn: TxnId, entries: Bytes) -> Result<Settled
         };
         settled.standing = Some(loaded.iter().flat_map(keys).collect());
     }
-    Ok(settled)
+    Ok(Answer::Loaded(settled))
 }
 
 /// What became of a part.

@@ -4,23 +4,24 @@
 //! written at once, and each shard looks whether its keys are free. Where one is not, everything is taken back, and the caller
 //! goes the usual way, which waits for others and finds out which row is in the way.
 //!
-//! # Invariants
-//! * The transaction has a record before the first pipelined insert sets out.
-//! * One pipelined insert at a time is under way, and it is settled before the transaction commits or rolls back.
+//! # Invariant
+//! The transaction has a record before the first pipelined insert is [in flight](crate::in_flight).
+
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::{StreamExt, stream};
 use proto::{
-    LOCKED_ELSEWHERE, Timestamp,
+    LOCKED_ELSEWHERE,
     kv::{self, response},
 };
-use tokio::task::JoinHandle;
 
 use crate::{
     Error, Result, Txn,
     buffer::Buffered,
     client::Routed,
     flush::Flush,
+    in_flight::{Answer, InFlight},
     intents::{IntentRequest, IntentSender, REQUESTS_MAX},
     order::sort_by_key,
 };
@@ -36,24 +37,13 @@ pub struct NewKey {
     pub guarded: bool,
 }
 
-/// A pipelined insert under way.
-pub(crate) struct PipelinedInsert {
-    pub(crate) tables: Vec<Bytes>,
-    /// Keys that are written another way if the pipelined insert cannot be.
-    pub(crate) unknown: Vec<NewKey>,
-    /// Once every shard has answered.
-    pub(crate) answer: JoinHandle<Result<Settled>>,
-}
-
-/// What a pipelined insert, or a [load](Txn::load), came to.
-#[derive(Default)]
-pub(crate) struct Settled {
+/// What a pipelined insert came to.
+pub(crate) struct Inserted {
+    tables: Vec<Bytes>,
+    /// Keys that are written another way if it was refused.
+    unknown: Vec<NewKey>,
     /// The keys that may stand although others were taken; `None` if everything was free.
-    pub(crate) standing: Option<Vec<Bytes>>,
-    /// It was a load.
-    pub(crate) is_load: bool,
-    /// The newest of the versions that were loaded.
-    pub(crate) loaded_at: Timestamp,
+    standing: Option<Vec<Bytes>>,
 }
 
 impl Txn {
@@ -61,9 +51,11 @@ impl Txn {
     /// intents cannot go back, in a transaction that is not [large](Self::is_large) yet, and if a key comes twice. Otherwise the
     /// insert goes on beside the caller until it is [settled](Self::settle_pipelined).
     pub async fn pipeline_insert(&mut self, new: Vec<NewKey>) -> Result<bool> {
-        if !self.settle_pipelined().await? {
-            return Err(Error::Internal("a pipelined insert was not settled by its statement".to_owned()));
-        }
+        self.send_new_keys(new, Vec::new()).await
+    }
+
+    async fn send_new_keys(&mut self, new: Vec<NewKey>, unknown: Vec<NewKey>) -> Result<bool> {
+        InFlight::settle_whole(self).await?;
         new.iter().try_for_each(|new| crate::row_size::check(new.key.len() + new.value.len()))?;
         let mut writes: Vec<kv::Write> = new.into_iter().map(write).collect();
         sort_by_key(&mut writes, |write| &write.key[..]);
@@ -77,17 +69,17 @@ impl Txn {
         tables.dedup();
         let requests = self.requests(writes);
         requests.iter().for_each(|request| self.locks.sites.note(&self.client, self.id, request.route.node));
-        let answer = tokio::spawn(carry_out(self.intent_sender(primary), requests));
-        let earlier = self.pipelined.replace(PipelinedInsert { tables, unknown: Vec::new(), answer });
-        assert!(earlier.is_none(), "one pipelined insert at a time is under way");
+        let sender = self.intent_sender(primary);
+        self.in_flight.begin(Arc::default(), async move {
+            Ok(Answer::Inserted(Inserted { tables, unknown, standing: carry_out(sender, requests).await? }))
+        });
         Ok(true)
     }
 
     /// Writes keys that nobody else can know yet, as those of an index that is being made. In a large transaction that goes on
     /// beside the caller, who [settles](Self::settle_pipelined) the last of it before the keys are read.
     pub async fn put_unknown(&mut self, new: Vec<NewKey>) -> Result<()> {
-        if self.is_large() && self.pipeline_insert(new.clone()).await? {
-            self.pipelined.iter_mut().for_each(|pipelined| pipelined.unknown.clone_from(&new));
+        if self.is_large() && self.send_new_keys(new.clone(), new.clone()).await? {
             return Ok(());
         }
         self.put_all(new).await
@@ -97,40 +89,22 @@ impl Txn {
         new.into_iter().for_each(|new| self.put_guarded(new.key, new.value));
         self.relieve().await
     }
-
-    /// Waits for the pipelined insert that is under way, if there is one. Answers false if a key was not free: nothing of it is
-    /// left then.
-    pub async fn settle_pipelined(&mut self) -> Result<bool> {
-        let Some(PipelinedInsert { tables, unknown, answer }) = self.pipelined.take() else { return Ok(true) };
-        let settled = answer.await.map_err(|error| Error::Internal(error.to_string()))??;
-        tables.iter().for_each(|table| self.guard(table, proto::TableMode::Writing));
-        let Settled { standing, is_load, loaded_at } = settled;
-        if is_load {
-            self.observe_load(loaded_at);
-            let whole = standing.is_none();
-            standing.into_iter().flatten().for_each(|key| self.delete_guarded(key));
-            return Ok(whole);
-        }
-        let (Some(standing), Some(flushed)) = (standing, &self.flushed) else { return Ok(true) };
-        let primary = flushed.primary.clone();
-        if !standing.is_empty() {
-            let deletions = Flush::new(self, standing.into_iter().map(|key| (key, Buffered::default())), primary);
-            Box::pin(deletions.complete(self)).await?;
-        }
-        if unknown.is_empty() {
-            return Ok(false);
-        }
-        self.put_all(unknown).await?;
-        Ok(true)
-    }
 }
 
-impl PipelinedInsert {
-    /// Waits until nothing of it is on its way any more, for a transaction that is given up.
-    pub(crate) async fn end(self) {
-        if let Ok(Err(error)) = self.answer.await {
-            tracing::debug!(%error, "a pipelined insert of a transaction that is rolled back has failed");
+impl Inserted {
+    /// Answers false if a key was not free, and deletes the others then.
+    pub(crate) async fn complete(self, txn: &mut Txn) -> Result<bool> {
+        self.tables.iter().for_each(|table| txn.guard(table, proto::TableMode::Writing));
+        let (Some(standing), Some(flushed)) = (self.standing, &txn.flushed) else { return Ok(true) };
+        let primary = flushed.primary.clone();
+        if !standing.is_empty() {
+            let deletions = Flush::new(txn, standing.into_iter().map(|key| (key, Buffered::default())), primary);
+            deletions.complete(txn).await?;
         }
+        if self.unknown.is_empty() {
+            return Ok(false);
+        }
+        txn.put_all(self.unknown).await.map(|()| true)
     }
 }
 
@@ -146,7 +120,8 @@ impl IntentSender {
     }
 }
 
-async fn carry_out(sender: IntentSender, requests: Vec<IntentRequest>) -> Result<Settled> {
+/// Answers the keys that may stand if others were taken.
+async fn carry_out(sender: IntentSender, requests: Vec<IntentRequest>) -> Result<Option<Vec<Bytes>>> {
     let sending = requests.into_iter().map(|request| sender.send_new(request));
     let answers: Vec<_> =
         stream::iter(crate::fan_out::forked(sending.collect())).buffer_unordered(REQUESTS_MAX).collect().await;
@@ -168,5 +143,5 @@ async fn carry_out(sender: IntentSender, requests: Vec<IntentRequest>) -> Result
             standing.extend(request.writes.into_iter().map(|write| write.key));
         }
     }
-    Ok(Settled { standing: (!whole).then_some(standing), ..Settled::default() })
+    Ok((!whole).then_some(standing))
 }

@@ -18,6 +18,7 @@ use proto::{
 use crate::{
     Client, Error, Result, Txn,
     client::unexpected,
+    in_flight::InFlight,
     locks::proof::Claims,
     one_phase::unknown_outcome,
     resolver::resolve_spans,
@@ -75,9 +76,7 @@ impl Txn {
     }
 
     async fn write_everything(&mut self, place: Bytes) -> Result<()> {
-        if !self.settle_pipelined().await? {
-            return Err(Error::Internal("a pipelined insert was not settled by its statement".to_owned()));
-        }
+        InFlight::settle_whole(self).await?;
         self.buffer.release_all();
         crate::journal::reserve_if_long(self).await?;
         if !self.has_writes() {

@@ -13,10 +13,10 @@ use crate::{
     Client, Error, Result, SnapshotPin,
     as_of::ReadAt,
     buffer::WriteBuffer,
+    in_flight::InFlight,
     intents::{FLUSH_BYTES, Flushed},
     journal::JournalState,
     locks::Locks,
-    pipelined_inserts::PipelinedInsert,
     reads::{ReadSet, point_span},
     regions::{ReadScope, local_snapshot},
 };
@@ -82,8 +82,7 @@ pub struct Txn {
     pub(crate) flush_bytes: usize,
     /// Bytes of the largest write since the last [`relieve`](Self::relieve), which refuses one that is too large.
     pub(crate) largest_write: usize,
-    /// New keys on their way to their shards.
-    pub(crate) pipelined: Option<PipelinedInsert>,
+    pub(crate) in_flight: InFlight,
     pub(crate) split: Option<Box<crate::PendingSplit>>,
     pub(crate) fences: Vec<kv::Fence>,
     /// Catalog versions known when tables were first locked.
@@ -116,7 +115,7 @@ impl Txn {
             flushed: None,
             flush_bytes: FLUSH_BYTES,
             largest_write: 0,
-            pipelined: None,
+            in_flight: InFlight::default(),
             split: None,
             fences: Vec::new(),
             guards: Vec::new(),

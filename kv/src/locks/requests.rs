@@ -12,7 +12,7 @@ use crate::{
     Attempts, Result, Route, RowLock, Txn,
     client::{Routed, unexpected},
     fan_out::fan_out,
-    pipelined_flushes::PendingFlush,
+    in_flight::InFlight,
     reads::group_by_route,
     retry::Stale,
 };
@@ -66,8 +66,8 @@ struct Part {
 
 /// Fills in the answers. Records no grant.
 pub(crate) async fn request(txn: &mut Txn, batches: &mut [LockBatch<'_>]) -> Result<()> {
-    if batches.iter().any(|batch| PendingFlush::writes_any(txn, batch.keys)) {
-        Box::pin(PendingFlush::settle(txn)).await?;
+    if batches.iter().any(|batch| txn.in_flight.writes_any(batch.keys)) {
+        InFlight::settle(txn).await?;
     }
     let may_wait = batches.iter().any(|batch| batch.lock.wait == WaitPolicy::Block);
     let mut attempts = Attempts::default();
