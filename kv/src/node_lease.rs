@@ -213,9 +213,15 @@ impl Client {
         {
             return !ended.is_empty();
         }
-        let Ok(mut silent) = self.meta().lease_holders(Vec::new()).await else { return false };
-        silent.retain(|holder| is_coordinator(&NodeId(holder.node)));
-        silent.is_empty()
-            || self.meta().lease_holders(silent.clone()).await.is_ok_and(|holders| !holders.contains(&silent[0]))
+        let has_no_lease = async {
+            let mut silent = self.meta().lease_holders(Vec::new()).await?;
+            silent.retain(|holder| is_coordinator(&NodeId(holder.node)));
+            let Some(holder) = silent.first().copied() else { return Ok(true) };
+            Ok(!self.meta().lease_holders(silent).await?.contains(&holder))
+        };
+        has_no_lease.await.unwrap_or_else(|error: Error| {
+            tracing::debug!(%error, "a large transaction counts as running for now");
+            false
+        })
     }
 }

@@ -285,7 +285,9 @@ impl Client {
 
     async fn has_unlocked(&self, locker: TxnId) -> bool {
         if self.cluster_version() >= ClusterVersion::NODE_LEASES {
-            return self.strong_locks(locker).await.is_ok_and(|locks| locks.is_empty());
+            let locks = self.strong_locks(locker).await;
+            let locks = locks.inspect_err(|error| tracing::debug!(%error, "the fast path stays closed for now"));
+            return locks.is_ok_and(|locks| locks.is_empty());
         }
         let asked = [locker];
         let ended = self.find_ended(NodeId(locker.coordinator().node), NodeId(self.node()), &asked);
