@@ -60,7 +60,6 @@ pub(crate) async fn sweep(node: Weak<Inner>) {
         }
         for replica in replicas {
             replica.shared.range_cache.sweep();
-            replica.shared.code_cache.sweep();
             let shard = replica.shared.shard;
             if let Err(failure) = replica.read_leases.end_if_unused(&replica).await {
                 tracing::debug!(%shard, ?failure, "could not end the read leases");

@@ -22,7 +22,6 @@ mod changes;
 mod checks;
 mod checksum;
 mod closed_timestamp;
-mod code_cache;
 mod cold_reads;
 mod columnar;
 mod deletions;

@@ -7,8 +7,8 @@ use proto::{Timestamp, TxnId, kv};
 use vectors::{Probe, Scorer, Shortlist};
 
 use crate::{
-    code_cache::{Entries, RUN_ENTRIES_MAX},
     mvcc::Direction,
+    range_cache::{Entries, RUN_ENTRIES_MAX},
     read::{Rows, inner_span},
     replica::{Failure, Replica, read_failure},
 };
@@ -59,12 +59,12 @@ impl Replica {
         txn: TxnId,
         code: Range<usize>,
     ) -> Result<(Arc<Entries>, Bytes), Failure> {
-        let cache = &self.shared.code_cache;
+        let cache = &self.shared.range_cache;
         let piece = cache.first_piece(span);
         self.await_writers(&piece, ts).await?;
         // The intents come first: one that is resolved after this look has dropped its run by then.
         let (mut part, overlay) = self.first_part(&piece, ts, txn, Direction::Forward).await?;
-        let watch = match overlay.is_empty().then(|| cache.get(&part, ts)) {
+        let watch = match overlay.is_empty().then(|| cache.codes(&part, ts)) {
             Some(Ok(entries)) => return Ok((entries, part.end)),
             missed => missed.and_then(Result::err),
         };
@@ -77,7 +77,7 @@ impl Replica {
         part.end = rest.map_or(part.end, |rest| rest.start);
         let entries = Arc::new(Entries::new(&rows.rows, code).ok_or_else(malformed)?);
         if let Some(watch) = watch.filter(|_| is_newest) {
-            cache.keep(&watch, &part, ts, &entries);
+            cache.keep_codes(&watch, &part, ts, &entries);
         }
         tokio::task::yield_now().await;
         Ok((entries, part.end))

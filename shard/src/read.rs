@@ -131,7 +131,7 @@ impl Replica {
                 start: span.start.clone(),
                 end: rest.as_ref().map_or(&span.end, |rest| &rest.start).clone(),
             };
-            self.shared.range_cache.keep(&watch, &read, ts, &rows.rows);
+            self.shared.range_cache.keep_rows(&watch, &read, ts, &rows.rows);
         }
         rows.rows.truncate(wanted);
         Ok(if rows.rows.len() < wanted { rest } else { rows.rest(span, true) })

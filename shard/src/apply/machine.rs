@@ -26,7 +26,6 @@ use super::{
     write_set::{Difference, WriteSet},
 };
 use crate::{
-    code_cache::CodeCache,
     columnar::ColumnarCache,
     histogram::{Buckets, Histogram},
     intent_keys::IntentKeys,
@@ -60,11 +59,10 @@ pub(crate) struct Shared {
     pub(crate) locks: Arc<LockTable>,
     /// Keys with intents in the range.
     pub(crate) intents: IntentKeys,
-    /// Spans in which every key is deleted. One of the [observers](super::observers), like the next three and the histogram.
+    /// Spans in which every key is deleted. One of the [observers](super::observers), like the next two and the histogram.
     pub(crate) empty_spans: Arc<EmptySpans>,
     pub(crate) columnar: Arc<ColumnarCache>,
     pub(crate) range_cache: RangeCache,
-    pub(crate) code_cache: CodeCache,
     pub(super) prepared_loads: super::load::PreparedLoads,
     /// The distribution of its versions.
     pub(crate) histogram: Histogram,
@@ -143,8 +141,10 @@ impl Shared {
             shard,
             node: environment.raft.node(),
             histogram: Histogram::default(),
-            code_cache: CodeCache::new(Arc::clone(&environment.columnar_memory)),
-            range_cache: RangeCache::new(Arc::clone(&environment.range_cache_bytes)),
+            range_cache: RangeCache::new(
+                Arc::clone(&environment.range_cache_bytes),
+                Arc::clone(&environment.columnar_memory),
+            ),
             prepared_loads: Default::default(),
             columnar: ColumnarCache::open(shard, span_of(&range), engine.as_ref(), memory, files)?,
             neighbours: Arc::clone(&environment.neighbours),

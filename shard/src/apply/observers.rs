@@ -9,9 +9,7 @@ use raft::Fatal;
 use storage::{Batch, Engine, Span};
 
 use super::Shared;
-use crate::{
-    code_cache::CodeCache, columnar::ColumnarCache, histogram::Histogram, mvcc::EmptySpans, range_cache::RangeCache,
-};
+use crate::{columnar::ColumnarCache, histogram::Histogram, mvcc::EmptySpans, range_cache::RangeCache};
 
 /// What happens to a shard's versions.
 #[derive(Clone, Copy)]
@@ -33,8 +31,8 @@ trait Observer {
 impl Shared {
     /// Makes a change, of which every observer hears.
     pub(super) fn change(&self, change: Change<'_>, write: impl FnOnce() -> Result<(), Fatal>) -> Result<(), Fatal> {
-        let observers: [&dyn Observer; 5] =
-            [&self.histogram, &self.range_cache, &self.code_cache, self.columnar.as_ref(), self.empty_spans.as_ref()];
+        let observers: [&dyn Observer; 4] =
+            [&self.histogram, &self.range_cache, self.columnar.as_ref(), self.empty_spans.as_ref()];
         let mut write = Some(write);
         nest(&observers, self.engine.as_ref(), change, &mut || write.take().expect("a change is made once")())
     }
@@ -58,15 +56,6 @@ impl Observer for Histogram {
 }
 
 impl Observer for RangeCache {
-    fn around(&self, _: &dyn Engine, change: Change<'_>, write: Write<'_>) -> Result<(), Fatal> {
-        match change {
-            Change::Batch(batch) => self.write(batch, write),
-            Change::Within(_) | Change::Range(_) => self.write_anything(write),
-        }
-    }
-}
-
-impl Observer for CodeCache {
     fn around(&self, _: &dyn Engine, change: Change<'_>, write: Write<'_>) -> Result<(), Fatal> {
         match change {
             Change::Batch(batch) => self.write(batch, write),
