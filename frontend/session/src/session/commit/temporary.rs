@@ -2,7 +2,7 @@
 
 use std::{collections::HashMap, sync::Arc};
 
-use catalog::{Catalog, Descriptor, TableDescriptor, temporary::TEMP_SCHEMA_PREFIX};
+use catalog::{Descriptor, TableDescriptor};
 use ddl::Changes;
 use executable::Plan;
 use functions::EvalContext;
@@ -54,11 +54,6 @@ impl Temporary {
             self.touched.push(table);
         }
     }
-}
-
-/// Whether a schema holds the temporary relations of a session.
-pub(crate) fn is_temporary(schema: Oid, catalog: &Catalog) -> bool {
-    matches!(catalog.get(schema), Some(Descriptor::Schema(schema)) if schema.name.starts_with(TEMP_SCHEMA_PREFIX))
 }
 
 impl Session {

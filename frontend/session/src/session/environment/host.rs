@@ -37,7 +37,6 @@ use crate::{
     session::{
         commit::{
             pending_changes::PendingChanges,
-            temporary::is_temporary,
             transaction::{HostMark, Mode},
         },
         environment::{
@@ -297,7 +296,7 @@ impl SessionHost {
             return Ok(());
         }
         let schema = self.sequence(sequence)?.schema;
-        if is_temporary(schema, &self.snapshot.load().catalog) {
+        if self.snapshot.load().catalog.is_temporary_schema(schema) {
             return Ok(());
         }
         let message = format!("cannot execute {function} in a read-only transaction");
@@ -441,7 +440,7 @@ impl Sequences for SessionHost {
             None => false,
         };
         if !own {
-            let is_temporary = is_temporary(descriptor.schema, &self.catalog());
+            let is_temporary = self.catalog().is_temporary_schema(descriptor.schema);
             wait(self.cancel.until_ended(self.engine.sequences().set(&descriptor, position, is_temporary)))?;
         }
         if called {

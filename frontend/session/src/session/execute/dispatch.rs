@@ -30,7 +30,6 @@ use types::Datum;
 use crate::{
     session::{
         Block, DeferredInserts, Outcome, Prepared, Session, SessionState,
-        commit::temporary::is_temporary,
         execute::{
             as_of::WentBack,
             audit::AuditedStatement,
@@ -491,7 +490,7 @@ impl SessionState {
             _ => return Ok(()),
         };
         // What is temporary is nobody else's.
-        if table.is_some_and(|table| is_temporary(table.schema, catalog)) {
+        if table.is_some_and(|table| catalog.is_temporary_schema(table.schema)) {
             return Ok(());
         }
         let message = format!("cannot execute {what} in a read-only transaction");

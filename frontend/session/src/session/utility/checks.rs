@@ -19,7 +19,7 @@ use plan::{Expr, RoutineCall};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid};
 
-use crate::session::{Session, commit::temporary::is_temporary};
+use crate::session::Session;
 
 /// Findings of one call. Every table has a bound of its own, but a table may have thousands of partitions.
 const FINDINGS_MAX: usize = 10_000;
@@ -117,7 +117,7 @@ impl Check {
             }
         };
         let is_own = self.catalog.schema_name(table.schema).is_some_and(|name| name == self.caller.temp_schema());
-        if is_temporary(table.schema, &self.catalog) && !is_own {
+        if self.catalog.is_temporary_schema(table.schema) && !is_own {
             let message = "cannot access temporary tables of other sessions";
             return Err(SqlError::new(SqlState::FeatureNotSupported, message));
         }
