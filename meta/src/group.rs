@@ -243,7 +243,7 @@ impl Meta {
 
     /// The catalog's version, as this member knows it.
     pub fn catalog_version(&self) -> CatalogVersion {
-        CatalogVersion(self.inner.shared.read(|state| state[Counter::CatalogVersion]))
+        CatalogVersion(self.inner.shared.catalog_version())
     }
 
     /// Nodes that vote in the group, as this member knows them.

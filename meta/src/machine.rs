@@ -1,6 +1,12 @@
 //! The meta group's state machine.
 
-use std::{path::Path, sync::Arc};
+use std::{
+    path::Path,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+};
 
 use bytes::Bytes;
 use parking_lot::RwLock;
@@ -13,7 +19,7 @@ use tokio::sync::watch;
 use crate::{
     commands::change,
     records::{POSITION, load, write_difference},
-    state::State,
+    state::{Counter, State},
 };
 
 /// The file of a snapshot.
@@ -26,6 +32,8 @@ const REFUSED: u8 = 1;
 /// The state as readers see it.
 pub(crate) struct Shared {
     state: RwLock<State>,
+    /// A copy, since every statement asks, and a lock would pass between the processors each time.
+    catalog_version: AtomicU64,
     changed: watch::Sender<()>,
 }
 
@@ -35,12 +43,17 @@ impl Shared {
         look(&self.state.read())
     }
 
+    pub(crate) fn catalog_version(&self) -> u64 {
+        self.catalog_version.load(Ordering::SeqCst)
+    }
+
     /// Tells of every change after this call.
     pub(crate) fn changes(&self) -> watch::Receiver<()> {
         self.changed.subscribe()
     }
 
     fn replace(&self, state: State) {
+        self.catalog_version.store(state[Counter::CatalogVersion], Ordering::SeqCst);
         *self.state.write() = state;
         self.changed.send_replace(());
     }
@@ -55,8 +68,9 @@ pub(crate) struct Machine {
 impl Machine {
     /// Reads back the stored state.
     pub(crate) fn open(engine: Arc<dyn Engine>) -> Result<Self, Fatal> {
-        let state = RwLock::new(load(engine.as_ref())?);
-        let shared = Arc::new(Shared { state, changed: watch::Sender::new(()) });
+        let state = load(engine.as_ref())?;
+        let catalog_version = AtomicU64::new(state[Counter::CatalogVersion]);
+        let shared = Arc::new(Shared { state: RwLock::new(state), catalog_version, changed: watch::Sender::new(()) });
         Ok(Self { engine, shared })
     }
 

@@ -88,7 +88,7 @@ pub struct Session {
     pub transaction_timer: TransactionTimer,
     pub(super) notices: Vec<Notice>,
     /// Statements of PREPARE.
-    pub(super) prepared: HashMap<String, Arc<Prepared>>,
+    pub(super) prepared: ahash::AHashMap<String, Arc<Prepared>>,
     pub(super) cursors: HashMap<String, Cursor>,
     /// What the parts of a running statement see of the transaction's own writes, when they change data themselves.
     pub(super) frozen: Option<Arc<query::Frozen>>,

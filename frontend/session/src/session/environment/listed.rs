@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use ahash::AHashMap;
 use parking_lot::Mutex;
 use pg_catalog::array;
 use plan::DeclareCursor;
@@ -13,7 +14,7 @@ use types::{Datum, Oid};
 #[derive(Default)]
 pub(crate) struct Listed {
     cursors: Mutex<BTreeMap<String, ListedCursor>>,
-    statements: Mutex<BTreeMap<String, ListedStatement>>,
+    statements: Mutex<AHashMap<String, ListedStatement>>,
 }
 
 /// A cursor as listed.
@@ -84,7 +85,9 @@ impl Listed {
         match view {
             "pg_cursors" => Some(self.cursors.lock().iter().map(|(name, cursor)| cursor.row(name)).collect()),
             "pg_prepared_statements" => {
-                Some(self.statements.lock().iter().map(|(name, statement)| statement.row(name)).collect())
+                let statements = self.statements.lock();
+                let by_name: BTreeMap<_, _> = statements.iter().collect();
+                Some(by_name.into_iter().map(|(name, statement)| statement.row(name)).collect())
             }
             _ => None,
         }
