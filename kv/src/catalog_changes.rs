@@ -13,7 +13,12 @@ use tokio::time::{Instant, sleep_until};
 use crate::Client;
 
 /// Stands for what all databases have, and for any of them.
-pub const ALL_DATABASES: u32 = 0;
+const ALL_DATABASES: u32 = 0;
+
+/// The announcement of a version that may change anything.
+pub fn any_change(version: CatalogVersion) -> kv::CatalogChange {
+    kv::CatalogChange { version: version.0, databases: vec![ALL_DATABASES], analyzed: Vec::new() }
+}
 
 /// The latest run of versions that were all announced to this node.
 #[derive(Default)]
@@ -25,10 +30,22 @@ struct Run {
     through: u64,
     /// For each database the last version that has changed it.
     changed: HashMap<u32, u64>,
+    /// The same without those that have changed only statistics.
+    defined: HashMap<u32, u64>,
+    /// For each table the last of those.
+    analyzed: HashMap<u32, u64>,
 }
 
-/// A run begins anew once it names so many, since it keeps those that were dropped.
-const DATABASES_MAX: usize = 4096;
+impl Run {
+    /// Whether all versions after one and through another are known, and none of them is noted for a database or for all.
+    fn spares(&self, noted: &HashMap<u32, u64>, database: u32, after: CatalogVersion, through: CatalogVersion) -> bool {
+        let is_spared = |database| noted.get(&database).is_none_or(|version| *version <= after.0);
+        self.after <= after.0 && through.0 <= self.through && is_spared(database) && is_spared(ALL_DATABASES)
+    }
+}
+
+/// A run begins anew once it names so many databases and tables, since it keeps those that were dropped.
+const OBJECTS_MAX: usize = 1 << 16;
 
 impl CatalogChanges {
     /// Takes an announcement.
@@ -37,18 +54,34 @@ impl CatalogChanges {
         if change.version <= run.through {
             return;
         }
-        if change.version != run.through + 1 || run.changed.len() > DATABASES_MAX {
+        if change.version != run.through + 1 || run.changed.len() + run.analyzed.len() > OBJECTS_MAX {
             *run = Run { after: change.version - 1, ..Run::default() };
         }
         run.through = change.version;
-        run.changed.extend(change.databases.iter().map(|database| (*database, change.version)));
+        let with_version = |object: &u32| (*object, change.version);
+        run.changed.extend(change.databases.iter().map(with_version));
+        run.analyzed.extend(change.analyzed.iter().map(with_version));
+        if change.analyzed.is_empty() {
+            run.defined.extend(change.databases.iter().map(with_version));
+        }
     }
 
     /// Whether no version after one and through another is known to change a database's catalog, and all of them are known.
     pub fn spare(&self, database: u32, after: CatalogVersion, through: CatalogVersion) -> bool {
         let run = self.0.lock();
-        let is_spared = |database| run.changed.get(&database).is_none_or(|version| *version <= after.0);
-        run.after <= after.0 && through.0 <= run.through && is_spared(database) && is_spared(ALL_DATABASES)
+        run.spares(&run.changed, database, after, through)
+    }
+
+    /// The same, except for the statistics of other tables than these.
+    pub fn spare_tables(
+        &self,
+        (database, mut tables): (u32, impl Iterator<Item = u32>),
+        after: CatalogVersion,
+        through: CatalogVersion,
+    ) -> bool {
+        let run = self.0.lock();
+        run.spares(&run.defined, database, after, through)
+            && tables.all(|table| run.analyzed.get(&table).is_none_or(|version| *version <= after.0))
     }
 }
 
@@ -60,8 +93,8 @@ impl Client {
 
     /// Tells every node of a version of the catalog, so that statements that begin later anywhere see the change.
     #[boxed::future]
-    pub async fn announce_catalog(&self, version: CatalogVersion, databases: Vec<u32>) {
-        let (began, change) = (Instant::now(), kv::CatalogChange { version: version.0, databases });
+    pub async fn announce_catalog(&self, change: kv::CatalogChange) {
+        let began = Instant::now();
         self.catalog_changes().note(&change);
         let body = match self.cluster_version() >= ClusterVersion::NODE_LEASES {
             true => request::Body::CatalogChange(change),
@@ -82,7 +115,9 @@ mod tests {
     #[test]
     fn a_database_is_spared_only_by_versions_that_are_all_known() {
         let changes = CatalogChanges::default();
-        let note = |version, database| changes.note(&kv::CatalogChange { version, databases: vec![database] });
+        let note = |version, database| {
+            changes.note(&kv::CatalogChange { version, databases: vec![database], analyzed: Vec::new() })
+        };
         let spare = |database, after, through| changes.spare(database, CatalogVersion(after), CatalogVersion(through));
         note(11, 5);
         note(12, 6);
@@ -93,5 +128,20 @@ mod tests {
         assert!(!spare(7, 12, 14) && spare(7, 13, 14));
         note(15, ALL_DATABASES);
         assert!(!spare(7, 14, 15));
+    }
+
+    #[test]
+    fn statistics_spare_other_tables_until_something_is_defined() {
+        let changes = CatalogChanges::default();
+        let note = |version, analyzed| changes.note(&kv::CatalogChange { version, databases: vec![5], analyzed });
+        let spare = |table, after, through| {
+            changes.spare_tables((5, [table].into_iter()), CatalogVersion(after), CatalogVersion(through))
+        };
+        note(11, vec![100]);
+        assert!(spare(101, 10, 11) && spare(100, 11, 11) && !spare(100, 10, 11) && !spare(101, 10, 12));
+        assert!(!changes.spare(5, CatalogVersion(10), CatalogVersion(11)));
+        note(12, Vec::new());
+        note(13, vec![100]);
+        assert!(!spare(101, 11, 13) && spare(101, 12, 13));
     }
 }

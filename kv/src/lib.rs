@@ -80,7 +80,7 @@ mod unique_ids;
 mod validation;
 
 pub use buffer::OwnWrites;
-pub use catalog_changes::{ALL_DATABASES, CatalogChanges};
+pub use catalog_changes::{CatalogChanges, any_change};
 pub use checksums::ReplicaChecksum;
 pub use client::Client;
 pub use cluster_client::ClusterClient;

@@ -35,6 +35,23 @@ def test_ddl_costs_another_database_no_round_trip(nodes):
             assert connection.execute("SELECT sharddb_round_trips()").fetchone() == before
 
 
+def test_new_statistics_cost_another_table_no_round_trip(nodes):
+    nodes[0].sql("CREATE TABLE measured (id int); CREATE TABLE quiet (id int PRIMARY KEY)")
+    for rows, node in enumerate(nodes, 1):
+        with node.connect() as connection:
+
+            def cost():
+                before = connection.execute("SELECT sharddb_round_trips()").fetchone()[0]
+                connection.execute("SELECT * FROM quiet WHERE id = 1")
+                return before, connection.execute("SELECT sharddb_round_trips()").fetchone()[0] - before
+
+            cost()
+            before, usual = cost()
+            nodes[0].sql("INSERT INTO measured VALUES (1); ANALYZE measured")
+            assert cost() == (before + usual, usual)
+            assert connection.execute("SELECT reltuples FROM pg_class WHERE relname = 'measured'").fetchone() == (rows,)
+
+
 def test_an_open_change_of_a_role_holds_up_only_changes_of_memberships(node):
     node.sql("CREATE ROLE one; CREATE ROLE two; CREATE ROLE three; CREATE ROLE four")
     with node.connect() as connection:

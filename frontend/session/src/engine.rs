@@ -25,7 +25,7 @@ use sql_error::SqlResult;
 
 use crate::{
     LoadHistory, activity::Sessions, login_settings::LoginSettings, mock_secret::MockSecret, plan_cache::PlanCache,
-    transaction_numbers::TransactionNumbers,
+    session::lacks_only_statistics, transaction_numbers::TransactionNumbers,
 };
 
 /// How an engine is set up.
@@ -233,7 +233,8 @@ impl Engine {
 
     /// Drops the plans that nobody has used since the catalog changed: each keeps the catalog of its time in memory.
     pub fn forget_old_plans(&self) {
-        self.inner.plans.forget(|snapshot| !self.catalog().is_current(snapshot));
+        let cache = self.catalog();
+        self.inner.plans.forget(|plan| !cache.is_current(&plan.snapshot) && !lacks_only_statistics(plan, cache));
     }
 
     /// About how many plans are kept for all sessions.

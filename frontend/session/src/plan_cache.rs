@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use catalog_store::Snapshot;
+use executable::Plan;
 use quick_cache::sync::Cache;
 use types::Oid;
 
@@ -47,9 +47,9 @@ impl PlanCache {
         self.plans.len() as u64
     }
 
-    /// Drops the statements that were bound last against a catalog of which this is true.
-    pub(crate) fn forget(&self, is_old: impl Fn(&Snapshot) -> bool) {
-        self.plans.retain(|_, prepared| !is_old(&prepared.shared.plan.load().snapshot));
+    /// Drops the statements of whose last plan this is true.
+    pub(crate) fn forget(&self, is_old: impl Fn(&Plan) -> bool) {
+        self.plans.retain(|_, prepared| !is_old(&prepared.shared.plan.load()));
     }
 
     pub(crate) fn insert(&self, key: PlanKey, prepared: Arc<Prepared>) {

@@ -1,6 +1,11 @@
 //! Row estimates, sizes and auto-analyze, across nodes and next to other sessions' DDL.
 
+use std::sync::Arc;
+
+use session::{Session, SessionStart};
+
 use crate::{
+    checks::with_database,
     cluster::{Cluster, eventually, metric},
     process::Process,
     protocol::server::{ask, done},
@@ -162,4 +167,30 @@ fn auto_analyze_finds_rows_from_before_a_restart_and_runs_index_expressions_as_t
     eventually("the table is analyzed", || ask(&mut session, ANALYZED) == "t");
     let values = "select most_common_vals::text from pg_stats where tablename = 't_who'";
     assert_eq!(ask(&mut session, values), "{keeper}");
+}
+
+#[test]
+fn new_statistics_outdate_only_the_plans_that_may_use_them() {
+    const QUERIES: [&str; 4] = ["TABLE other", "TABLE part", "TABLE whole", "SELECT reltuples FROM pg_class"];
+    with_database(|database| async move {
+        database.run("CREATE TABLE whole (id int) PARTITION BY LIST (id); CREATE TABLE other (id int)").await;
+        database.run("CREATE TABLE part PARTITION OF whole DEFAULT; INSERT INTO whole VALUES (1)").await;
+        let start = SessionStart { user: "postgres".into(), database: "postgres".into(), ..SessionStart::default() };
+        let mut session = Box::pin(Session::new(database.engine.clone(), start)).await.expect("a session");
+        for (change, kept) in [
+            ("ANALYZE part", [true, false, false, false]),
+            ("ANALYZE other", [false, true, true, false]),
+            ("BEGIN; ANALYZE part; ALTER TABLE other ADD n int; COMMIT", [false; 4]),
+        ] {
+            let mut before = Vec::new();
+            for query in QUERIES {
+                before.push(session.prepare(query, &[]).await.expect(query));
+            }
+            database.run(change).await;
+            for ((query, before), kept) in QUERIES.into_iter().zip(before).zip(kept) {
+                let after = session.prepare(query, &[]).await.expect(query);
+                assert_eq!(Arc::ptr_eq(&before, &after), kept, "{query} after {change}");
+            }
+        }
+    });
 }

@@ -91,6 +91,29 @@ impl Cache {
         is_spared
     }
 
+    /// Whether the [newest known](Self::is_newest_known) catalog, and a `later` one that may be newer still, differ from a committed
+    /// snapshot only in the statistics of other tables than these.
+    pub fn lacks_only_statistics(
+        &self,
+        snapshot: &Snapshot,
+        later: Option<&Snapshot>,
+        tables: impl Iterator<Item = Oid>,
+    ) -> bool {
+        let version = |snapshot: &Snapshot| CatalogVersion(snapshot.version.load(Ordering::Acquire));
+        let is_shared = |one: &Snapshot| one.stable && one.uncommitted.is_none();
+        let (after, heard) = (version(snapshot), self.client.catalog_version());
+        let objects = (snapshot.database.oid.0, tables.map(|table| table.0));
+        is_shared(snapshot)
+            && later.is_none_or(|later| is_shared(later) && version(later) >= after)
+            && self.client.catalog_changes().spare_tables(objects, after, later.map_or(heard, version).max(heard))
+    }
+
+    /// Whether a later catalog of a snapshot's database has been read, for which plans are kept.
+    pub fn has_successor(&self, snapshot: &Arc<Snapshot>) -> bool {
+        let loaded = self.loaded.load();
+        loaded.databases.get(snapshot.database.oid).is_none_or(|newest| newest.stable && !Arc::ptr_eq(newest, snapshot))
+    }
+
     /// The newest catalog of a database.
     pub async fn get(&self, database: Oid) -> SqlResult<Arc<Snapshot>> {
         self.client.lease_epoch().await?;

@@ -3,14 +3,17 @@
 //! A transaction that changes the catalog leaves a note with the version that it makes. Notes lie in a ring: a version
 //! that is too far behind reads the whole catalog. Versions without a note were never committed.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
 use bytes::{BufMut, Bytes, BytesMut};
-use proto::kv::Span;
+use proto::{
+    CatalogVersion,
+    kv::{CatalogChange, Span},
+};
 use sql_error::SqlResult;
 use types::Oid;
 
-use crate::keys;
+use crate::{Snapshot, changes_only_statistics, keys};
 
 /// Notes that are kept. Whoever is further behind has been away for long, and reads as much in one go.
 const NOTES: u64 = 256;
@@ -37,6 +40,29 @@ pub(crate) fn written(txn: &kv::Txn) -> Option<Vec<(Id, Option<Bytes>)>> {
     let writes = txn.overlay(&Span { start, end }).into_iter();
     let written = writes.filter_map(|write| Some((keys::parse_descriptor_key(&write.key)?, write.value)));
     (!txn.is_large()).then(|| written.collect())
+}
+
+/// What the nodes are told of a transaction that has [`written`] these descriptors, and has this catalog.
+pub(crate) fn announcement(
+    version: CatalogVersion,
+    written: Option<&[(Id, Option<Bytes>)]>,
+    own: &Arc<Snapshot>,
+) -> CatalogChange {
+    let Some(written) = written else { return kv::any_change(version) };
+    let databases: BTreeSet<u32> = written.iter().map(|((owner, _), _)| owner.0).collect();
+    let differences = own.committed().catalog.differences(&own.catalog);
+    let mut left: Vec<Oid> = differences.iter().map(|difference| difference.oid).collect();
+    let is_known = |((owner, oid), _): &(Id, _)| *owner == own.database.oid && left.contains(oid);
+    let mut analyzed = BTreeSet::new();
+    if written.len() <= NAMED_MAX && differences.iter().all(changes_only_statistics) && written.iter().all(is_known) {
+        // A statement that names an ancestor reads the table too.
+        while let Some(oid) = left.pop() {
+            if analyzed.insert(oid.0) {
+                left.extend(own.catalog.table(oid).into_iter().flat_map(|table| &table.family.parents));
+            }
+        }
+    }
+    CatalogChange { version: version.0, databases: Vec::from_iter(databases), analyzed: Vec::from_iter(analyzed) }
 }
 
 /// The note for a version that changes these descriptors.

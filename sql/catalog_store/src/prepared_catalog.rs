@@ -93,7 +93,7 @@ impl CatalogChange {
         lock_position(&mut alone, &crate::version_key()).await?;
         let version = client.meta().bump_catalog().await?;
         // Before anything is committed, since this node may fail in between.
-        client.announce_catalog(version, vec![kv::ALL_DATABASES]).await;
+        client.announce_catalog(kv::any_change(version)).await;
         let ids: Vec<(Oid, Oid)> = self.written.iter().map(|(home, oid)| (Oid(*home), Oid(*oid))).collect();
         let (key, note) = crate::note_on(version.0, ids);
         let mut noting = client.begin(kv::TxnOptions::default());

@@ -108,6 +108,11 @@ impl PrivateCatalog {
             }
     }
 
+    /// Whether the session has no private objects.
+    pub fn is_empty(&self) -> bool {
+        self.committed.is_none()
+    }
+
     /// An id for a private object of the open transaction.
     #[boxed::future]
     pub async fn new_id(&self, store: &Store) -> SqlResult<u32> {

@@ -8,7 +8,7 @@ use types::Oid;
 use crate::Footprint;
 
 /// An immutable catalog with the version it stands for. Plans hold on to the snapshot they were made from: as long as
-/// the session's snapshot is the same object, the plan is good.
+/// the session's snapshot is the same object, the plan is good. Some [outlive](crate::Cache::lacks_only_statistics) it.
 #[derive(Debug)]
 pub struct Snapshot {
     pub catalog: Arc<Catalog>,

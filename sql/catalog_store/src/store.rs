@@ -1,6 +1,6 @@
 //! What a process keeps of the stored catalog, for all of its sessions.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use proto::{CatalogVersion, kv::WaitPolicy};
 use sql_error::{SqlError, SqlResult, SqlState};
@@ -102,14 +102,9 @@ impl Store {
         txn.put_guarded(key, note);
         txn.put(version_key(), encode_version(version.0));
         txn.fence_locked_tables(version);
-        let databases = match &written {
-            Some(written) => {
-                written.iter().map(|((owner, _), _)| owner.0).collect::<BTreeSet<u32>>().into_iter().collect()
-            }
-            None => vec![kv::ALL_DATABASES],
-        };
+        let change = changed::announcement(version, written.as_deref(), own);
         // Who hears of the version early looks at the version row for each statement until that has it.
-        let (committed, ()) = tokio::join!(fork(txn.commit()), fork(self.client.announce_catalog(version, databases)));
+        let (committed, ()) = tokio::join!(fork(txn.commit()), fork(self.client.announce_catalog(change)));
         if matches!(
             committed,
             Err(kv::Error::LockLost | kv::Error::Conflict { .. } | kv::Error::ReadWriteConflict { .. })

@@ -21,10 +21,10 @@ use proto::kv::Span;
 use crate::{Plan, Work};
 
 /// Found when it is first asked for, which only a cluster of several regions does.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Footprint(OnceLock<Option<Vec<Read>>>);
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Read {
     table: Arc<TableDescriptor>,
     members: Option<Arc<Members>>,

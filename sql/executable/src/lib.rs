@@ -17,19 +17,21 @@ use catalog_store::Snapshot;
 use dml::locking::KeptPlans;
 pub use footprint::Footprint;
 use functions::EvalContext;
-use plan::{Access, Ddl, Field, Statement};
+use plan::{Access, Ddl, Field, Statement, system_catalog::virtual_table_by_oid};
 use proto::ObjectMode;
 use sql_error::{SqlError, SqlResult};
 use types::{Oid, SqlType};
 pub use work::{Work, work_of};
 
 /// A bound statement with everything that can be decided before it runs.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Plan {
     /// What it was bound against.
     pub snapshot: Arc<Snapshot>,
     /// It holds the time at which it was bound: a statement of the same text that comes later needs another one.
     pub reads_clock: bool,
+    /// It reads a system table, which may show any table's statistics.
+    pub reads_catalog: bool,
     /// Its rows are made before the transaction commits.
     pub of_transaction: bool,
     /// Why the user may not run it. To prepare it is allowed.
@@ -64,6 +66,7 @@ impl Plan {
             work: work_of(&statement, &snapshot.catalog, eval)?,
             locks: locks_of(&statement, &accesses, &snapshot.catalog),
             audited: audited_text(&statement, text),
+            reads_catalog: accesses.iter().any(|access| virtual_table_by_oid(access.object).is_some()),
             fields: fields.map(Into::into),
             locking: KeptPlans::default(),
             fingerprint,
@@ -92,7 +95,22 @@ impl Plan {
             work,
             locking,
             audited: None,
+            reads_catalog: true,
         }
+    }
+
+    /// The relations whose statistics it depends on, with those of their descendants; `None` if it may depend on any.
+    pub fn analyzable(&self) -> Option<impl Iterator<Item = Oid>> {
+        let is_plain = matches!(self.statement, Statement::Query(_) | Statement::WithChanges(_) | Statement::Merge(_))
+            || matches!(self.statement, Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_))
+            || matches!(self.statement, Statement::Begin(..) | Statement::Commit { .. } | Statement::Rollback { .. });
+        (is_plain && !self.reads_catalog).then(|| self.locks.iter().map(|(relation, _)| *relation))
+    }
+
+    /// The same plan with another catalog, which has everything that it depends on unchanged.
+    #[must_use]
+    pub fn on(&self, snapshot: Arc<Snapshot>) -> Self {
+        Self { snapshot, ..self.clone() }
     }
 
     /// 42501 if the user that it was made for may not run it.

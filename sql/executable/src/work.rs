@@ -11,20 +11,20 @@ use query::interpreter::RowPlan;
 use sql_error::SqlResult;
 
 /// How a statement is carried out.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub enum Work {
     /// A SELECT without FROM: one row of these.
     Computed(Vec<Expr>),
     /// A SELECT of at most one row by key.
-    Keyed(Box<KeyedSelect>),
+    Keyed(Arc<KeyedSelect>),
     /// A SELECT that an index may lead to few rows of one table.
-    Interpreted(Box<RowPlan>),
+    Interpreted(Arc<RowPlan>),
     /// A SELECT of at most one row by key, with a row lock.
-    Locked(Box<LockedSelect>),
+    Locked(Arc<LockedSelect>),
     /// INSERT, UPDATE, DELETE or MERGE.
     Change(Arc<ChangePlan>),
     /// A statement whose WITH queries run ahead of it.
-    With(Box<WithPlan>),
+    With(Arc<WithPlan>),
     /// As the statement says.
     Statement,
     /// No statement.
@@ -34,18 +34,18 @@ pub enum Work {
 /// How a bound statement is carried out.
 pub fn work_of(statement: &Statement, catalog: &Catalog, eval: &EvalContext) -> SqlResult<Work> {
     if let Some(with) = WithPlan::of(statement, catalog, eval) {
-        return Ok(Work::With(Box::new(with)));
+        return Ok(Work::With(Arc::new(with)));
     }
     Ok(match statement {
         Statement::Query(query) if let Some(exprs) = computed(query) => Work::Computed(exprs.to_vec()),
         Statement::Query(query) => match KeyedSelect::of(query)? {
-            Some(keyed) => Work::Keyed(Box::new(keyed)),
+            Some(keyed) => Work::Keyed(Arc::new(keyed)),
             None => match LockedSelect::of(query)? {
-                Some(locked) => Work::Locked(Box::new(locked)),
+                Some(locked) => Work::Locked(Arc::new(locked)),
                 None => {
                     let extent = |schema: &str, name: &str| pg_catalog::extent(catalog, schema, name);
                     RowPlan::of(query, &[], &extent)
-                        .map_or(Work::Statement, |row_plan| Work::Interpreted(Box::new(row_plan)))
+                        .map_or(Work::Statement, |row_plan| Work::Interpreted(Arc::new(row_plan)))
                 }
             },
         },

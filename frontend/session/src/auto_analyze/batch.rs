@@ -1,6 +1,6 @@
 //! Results of auto-analyze that are stored together.
 //!
-//! Every catalog change has all statements planned anew, so many small tables share one. Their locks are tried, never waited
+//! Every catalog change is announced to all nodes, so many small tables share one. Their locks are tried, never waited
 //! for, and held only for that one commit.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};

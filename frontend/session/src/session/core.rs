@@ -10,6 +10,7 @@ use catalog::{
 use catalog_store::{PrivateCatalog, Snapshot};
 use ddl::Actor;
 use dml::ActionPlans;
+use executable::Plan;
 use functions::{EvalContext, ObjectNames};
 use futures::future::BoxFuture;
 use proto::Timestamp;
@@ -31,7 +32,7 @@ use crate::{
             cursors::Cursor,
             deferred_inserts::InsertQueue,
         },
-        prepare::prepared::Source,
+        prepare::{new_statistics, prepared::Source},
         routines::Routines,
         utility::{concurrently::Building, walsender::Walsender},
         worker::Worker,
@@ -409,6 +410,14 @@ impl SessionState {
         self.may_use_caches() && self.private.is_current(self.engine.catalog(), snapshot)
     }
 
+    /// The same for a plan's catalog, as far as the plan depends on it.
+    pub(super) fn is_plan_current(&self, plan: &Plan) -> bool {
+        let cache = self.engine.catalog();
+        self.may_use_caches()
+            && (self.private.is_current(cache, &plan.snapshot)
+                || (self.private.is_empty() && new_statistics::is_unaffected(plan, cache)))
+    }
+
     /// A session that may read old data may go by a catalog that is as old. Whatever it locks waits for the node's lease.
     fn may_use_caches(&self) -> bool {
         let client = self.engine.client();
@@ -512,11 +521,17 @@ impl SessionState {
         self.environment.has_temporary
     }
 
-    /// The fingerprint of the last environment; good while settings and catalog are the same.
+    /// The fingerprint of the last environment; good while settings and catalog are the same, statistics aside.
     pub(super) fn fingerprint(&self) -> Option<u64> {
         let generation = self.host.settings.lock().generation();
-        let current = self.environment.generation == generation && self.is_current(&self.environment.snapshot);
-        current.then_some(self.environment.fingerprint)
+        let (cache, snapshot) = (self.engine.catalog(), &self.environment.snapshot);
+        let lacks_only_statistics = || {
+            self.private.is_empty()
+                && cache.lacks_only_statistics(snapshot, None, std::iter::empty())
+                && !cache.has_successor(snapshot)
+        };
+        let is_current = self.private.is_current(cache, snapshot) || lacks_only_statistics();
+        (self.environment.generation == generation && is_current).then_some(self.environment.fingerprint)
     }
 
     /// Who runs DDL.

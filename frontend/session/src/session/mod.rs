@@ -20,6 +20,7 @@ pub use worker::JobTarget;
 pub(crate) use self::{
     commit::transaction::{Block, Mode, Transaction},
     environment::{advisory::ShownLock, background::OwnerContext, host::SessionHost},
+    prepare::new_statistics::lacks_only_statistics,
 };
 pub use self::{
     environment::notice_queue::NoticeStream,

@@ -19,15 +19,15 @@ use crate::{
 };
 
 /// A server in the test's own process, whose keys the test can write.
-struct Database {
+pub(crate) struct Database {
     fixture: Fixture,
-    engine: Engine,
+    pub(crate) engine: Engine,
     server: Server,
     sql: Client,
 }
 
 /// Runs a test on threads with the stack that sessions need.
-fn with_database<F: Future<Output = ()> + Send + 'static>(test: fn(Database) -> F) {
+pub(crate) fn with_database<F: Future<Output = ()> + Send + 'static>(test: fn(Database) -> F) {
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     let runtime = runtime.enable_all().thread_stack_size(plan::limits::THREAD_STACK_BYTES).build().expect("a runtime");
     runtime.block_on(async {
@@ -48,7 +48,7 @@ impl Database {
         Self { fixture, engine, server, sql }
     }
 
-    async fn run(&self, statements: &str) {
+    pub(crate) async fn run(&self, statements: &str) {
         self.sql.batch_execute(statements).await.unwrap_or_else(|error| panic!("{statements}: {error:?}"));
     }
 

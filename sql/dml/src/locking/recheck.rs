@@ -122,7 +122,7 @@ impl LockingQuery<'_> {
 }
 
 /// The row plans of a locking query, each without row marks and with them.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct KeptPlans {
     /// For all rows.
     all: [Arc<KeptRowPlan>; 2],

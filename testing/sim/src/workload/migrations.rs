@@ -231,7 +231,7 @@ impl Migrations {
                 let mut txn = client.begin(TxnOptions::default());
                 let changed = this.change(&mut txn, migration).await;
                 let new = finish_or_roll_back(txn, changed, migration.rolls_back).await?;
-                client.announce_catalog(client.catalog_version(), vec![kv::ALL_DATABASES]).await;
+                client.announce_catalog(kv::any_change(client.catalog_version())).await;
                 Ok::<_, Failure>(new)
             };
             let result = self.storages.operate(&mut worker, work).await;

@@ -57,7 +57,7 @@ impl Session {
             self.show_lock(*oid, *mode);
             has_new = true;
         }
-        if !has_new || self.state.is_current(&plan.snapshot) {
+        if !has_new || self.state.is_plan_current(plan) {
             return Ok(false);
         }
         self.state.has_newer_catalog(plan).await

@@ -52,6 +52,7 @@ pub(crate) fn part_of(plan: &Plan, part: &Statement, eval: &EvalContext) -> SqlR
         locking: Default::default(),
         snapshot: Arc::clone(&plan.snapshot),
         reads_clock: plan.reads_clock,
+        reads_catalog: true,
         of_transaction: plan.of_transaction,
         footprint: executable::Footprint::default(),
         denied: None,

@@ -49,7 +49,7 @@ impl SessionState {
     /// Locks are held by now, so a change of a written table's layout has either been seen, or waits for this
     /// transaction, or has lost its own lock and left a fence.
     pub(crate) async fn check_tables(&mut self, plan: &Plan) -> SqlResult<()> {
-        if self.is_current(&plan.snapshot) {
+        if self.is_plan_current(plan) {
             return Ok(());
         }
         let committed = Box::pin(self.engine.catalog().committed_version()).await?;

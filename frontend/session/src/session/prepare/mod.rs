@@ -2,6 +2,7 @@
 
 pub(super) mod conforming;
 pub(super) mod named;
+pub(super) mod new_statistics;
 pub(super) mod own_catalog;
 pub(super) mod planning;
 pub(super) mod prepared;

@@ -18,7 +18,10 @@ use crate::{
     plan_cache::PlanKey,
     session::{
         Block, Parsed, Prepared, Session, SessionState,
-        prepare::prepared::{Shared, Source},
+        prepare::{
+            new_statistics::carried_over,
+            prepared::{Shared, Source},
+        },
     },
 };
 
@@ -106,6 +109,13 @@ impl Session {
 
     pub(crate) async fn prepare_tree(&mut self, tree: parser::Parsed, declared: &[Oid]) -> SqlResult<Arc<Prepared>> {
         let snapshot = self.state.snapshot_for(&tree).await?;
+        let key = PlanKey::new(tree.text(), declared, self.state.environment(&snapshot).1);
+        if let Some(known) = self.state.engine.plans().get(&key)
+            && let Some(plan) = carried_over(&known.shared.plan.load(), &snapshot, self.state.engine.catalog())
+        {
+            known.shared.plan.store(plan);
+            return Ok(known);
+        }
         let plan = Arc::new(self.state.plan(&tree, declared, snapshot)?);
         let text: Arc<str> = Arc::from(tree.text());
         let shared = Shared {
@@ -145,7 +155,7 @@ impl Session {
         let own_changes = self.state.txn.as_ref().is_some_and(|txn| txn.own_catalog().is_some());
         let fits = |plan: &Arc<Plan>| {
             !own_changes
-                && self.state.is_current(&plan.snapshot)
+                && self.state.is_plan_current(plan)
                 && (self.state.fingerprint() == Some(plan.fingerprint) || matches!(plan.work, Work::Empty))
         };
         if fits(&plan) {
@@ -156,6 +166,12 @@ impl Session {
         }
         let Some(tree) = &prepared.shared.tree else { return Ok(plan) };
         let snapshot = self.state.snapshot().await?;
+        if self.state.environment(&snapshot).1 == plan.fingerprint
+            && let Some(plan) = carried_over(&plan, &snapshot, self.state.engine.catalog())
+        {
+            prepared.shared.plan.store(Arc::clone(&plan));
+            return Ok(plan);
+        }
         // Clients send what they were told of.
         let plan = Arc::new(self.state.plan(tree, &prepared.parameters, snapshot)?);
         let types = |fields: &Option<Arc<[Field]>>| -> Option<Vec<Oid>> {
@@ -199,7 +215,7 @@ impl SessionState {
         }
         let key = PlanKey::new(sql, declared, self.fingerprint()?);
         let known = self.engine.plans().get(&key)?;
-        self.is_current(&known.shared.plan.load().snapshot).then_some(known)
+        self.is_plan_current(&known.shared.plan.load()).then_some(known)
     }
 
     /// The cached preparation of a text, or of one that differs only in some literals.
