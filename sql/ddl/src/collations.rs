@@ -30,7 +30,8 @@ impl Changes<'_> {
             return Err(SqlError::new(SqlState::DuplicateObject, message));
         }
         let catalog = &self.draft.catalog;
-        let is_taken = || catalog.collation(&name.name).is_some() || !self.draft.users_of_name(&name.name).is_empty();
+        let is_taken =
+            || catalog.collation(&name.name).is_some() || !self.draft.users_of_name(&name.name, None).is_empty();
         if catalog.check_collation(&name.name).is_ok()
             && catalog.collator(&name.name) != collation.collator()
             && is_taken()
@@ -111,17 +112,45 @@ impl Draft {
         Ok(index)
     }
 
+    /// Objects store only a collation's name. If another schema has one of that name, which orders alike, the users outside this schema
+    /// go on with that.
     pub(crate) fn users_of_collation(&self, schema: Oid, oid: Oid) -> Vec<Dependent> {
-        self.collation(schema, oid).map(|found| self.users_of_name(&found.name)).unwrap_or_default()
+        let Some(CollationDescriptor { name, .. }) = self.collation(schema, oid) else { return Vec::new() };
+        let mut others = self.catalog.extended_schemas().filter(|other| other.oid != schema);
+        let has_namesake = others.any(|other| other.collations.iter().any(|known| known.name == *name));
+        self.users_of_name(name, has_namesake.then_some(schema))
     }
 
-    /// Columns, indexes, domains and views that name a collation.
-    fn users_of_name(&self, name: &str) -> Vec<Dependent> {
-        let is_user =
-            |object: &&Descriptor| matches!(object, Descriptor::Type(_)) && object.collations().contains(&name);
+    /// The names of the collations among what is about to be dropped.
+    pub(crate) fn collation_names(&self, targets: &[Target]) -> Vec<String> {
+        let name = |target: &Target| match target {
+            Target::Collation(schema, oid) => Some(self.collation(*schema, *oid)?.name.clone()),
+            _ => None,
+        };
+        targets.iter().filter_map(name).collect()
+    }
+
+    /// 2BP01 if all collations of a name have been dropped at once, each leaving its users to the others.
+    pub(crate) fn check_collation_unused(&self, name: &str) -> SqlResult<()> {
+        let is_stored =
+            |user: &Dependent| matches!(user.target, Target::Column(..) | Target::Index(..) | Target::Type(_));
+        if self.catalog.check_collation(name).is_ok() || !self.users_of_name(name, None).iter().any(is_stored) {
+            return Ok(());
+        }
+        let message = format!("cannot drop collation {} because other objects depend on it", quote_identifier(name));
+        Err(SqlError::new(SqlState::DependentObjectsStillExist, message)
+            .with_hint("Drop the collations of this name one at a time."))
+    }
+
+    /// Columns, indexes, domains and views that name a collation: in one schema, or in all.
+    fn users_of_name(&self, name: &str, within: Option<Oid>) -> Vec<Dependent> {
+        let is_within = |schema: Oid| within.is_none_or(|within| within == schema);
+        let is_user = |object: &&Descriptor| {
+            matches!(object, Descriptor::Type(own) if is_within(own.schema)) && object.collations().contains(&name)
+        };
         let mut found: Vec<_> =
             self.catalog.objects().filter(is_user).map(|domain| normal(Target::Type(domain.oid()))).collect();
-        for table in self.tables() {
+        for table in self.tables().filter(|table| is_within(table.schema)) {
             let columns = table.columns.iter().filter(|column| column.tuning.collation.as_deref() == Some(name));
             found.extend(columns.map(|column| normal(Target::Column(table.oid, column.id))));
             let uses = |key: &catalog::IndexColumn| key.collation.as_deref() == Some(name);
@@ -129,7 +158,7 @@ impl Draft {
             found.extend(indexes.map(|index| normal(Target::Index(table.oid, index.id))));
         }
         let collates = |text: &str| text.contains(name) && text.to_ascii_lowercase().contains("collate");
-        let views = self.stored_queries().filter(|view| collates(&view.query));
+        let views = self.stored_queries().filter(|view| is_within(view.schema) && collates(&view.query));
         found.extend(views.map(|view| normal(self.target_of_view(view.oid))));
         found
     }

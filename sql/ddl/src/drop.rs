@@ -41,6 +41,7 @@ impl Changes<'_> {
         for oid in tables {
             self.lost.give_up(&*self.draft.table(oid)?);
         }
+        let collations = self.draft.collation_names(all);
         for target in all.iter().rev() {
             match *target {
                 Target::Table(oid) => self.drop_table(oid).await?,
@@ -70,7 +71,7 @@ impl Changes<'_> {
                 Target::RowType(_) => {}
             }
         }
-        Ok(())
+        collations.iter().try_for_each(|name| self.draft.check_collation_unused(name))
     }
 
     async fn drop_table(&mut self, oid: Oid) -> SqlResult<()> {

@@ -26,9 +26,8 @@ impl Resolver<'_> {
                 found.push(own);
                 continue;
             }
-            let own = name.last().filter(|_| kind.word == "collation").and_then(|name| self.catalog().collation(name));
-            if let Some((schema, collation)) = own {
-                found.push((schema, collation.oid));
+            if let Some(own) = self.own_collation(name).filter(|_| kind.word == "collation") {
+                found.push(own);
                 continue;
             }
             missing.push(self.missing(drop, name, of.as_deref())?);

@@ -167,11 +167,14 @@ impl Resolver<'_> {
                 return Ok((OperatorKind::Operator, found));
             }
             RawOperatorObject::Collation(name) => {
-                let name = name.last().map_or("", String::as_str);
-                self.catalog().check_collation(name)?;
-                let own =
-                    self.catalog().collation(name).map(|(schema, own)| (OperatorKind::Collation, (schema, own.oid)));
-                return own.ok_or_else(|| SqlError::unsupported("altering a built-in collation"));
+                if let Some(own) = self.own_collation(name) {
+                    return Ok((OperatorKind::Collation, own));
+                }
+                if name.last().is_some_and(|name| types::collation::builtin_named(name).is_some()) {
+                    return Err(SqlError::unsupported("altering a built-in collation"));
+                }
+                let message = format!("collation \"{}\" for encoding \"UTF8\" does not exist", name.join("."));
+                return Err(SqlError::new(SqlState::UndefinedObject, message));
             }
             RawOperatorObject::Class { name, method } => (OperatorKind::Class, "class", name, method),
             RawOperatorObject::Family { name, method } => (OperatorKind::Family, "family", name, method),
@@ -179,6 +182,22 @@ impl Resolver<'_> {
         let method = method_named(method)?;
         let found = self.own_class_or_family(kind, method, name);
         found.map(|found| (kind, found)).ok_or_else(|| undefined(word, name, method))
+    }
+
+    /// Where a name is looked for, in order.
+    fn schemas_of(&self, name: &[String]) -> impl Iterator<Item = &catalog::SchemaDescriptor> {
+        let names = match name {
+            [.., schema, _] => vec![schema.clone()],
+            _ => self.eval_context().relation_path(),
+        };
+        names.into_iter().filter_map(|name| self.catalog().schema(&name).map(AsRef::as_ref))
+    }
+
+    /// The schema and OID of a collation that somebody has made.
+    pub(crate) fn own_collation(&self, name: &[String]) -> Option<(Oid, Oid)> {
+        let last = name.last()?;
+        self.schemas_of(name)
+            .find_map(|schema| Some((schema.oid, schema.collations.iter().find(|known| known.name == *last)?.oid)))
     }
 
     /// The schema and OID of an operator class or family that somebody has made.
@@ -189,10 +208,7 @@ impl Resolver<'_> {
         name: &[String],
     ) -> Option<(Oid, Oid)> {
         let last = name.last()?;
-        let home = name.first().filter(|_| name.len() > 1);
-        let mut schemas =
-            self.catalog().extended_schemas().filter(|schema| home.is_none_or(|home| schema.name == *home));
-        schemas.find_map(|schema| {
+        self.schemas_of(name).find_map(|schema| {
             let mut classes = schema.operator_classes.iter().map(|class| (class.method, &class.name, class.oid));
             let mut families = schema.operator_families.iter().map(|family| (family.method, &family.name, family.oid));
             let is_meant = |known: &(IndexMethod, &String, Oid)| known.0 == method && known.1 == last;
