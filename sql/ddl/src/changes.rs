@@ -11,6 +11,7 @@ use catalog::{Catalog, ColumnId, Descriptor, IndexId, SchemaDescriptor, Sequence
 use catalog_store::{home_of, is_system_schema, prepared_catalog::CatalogChange, prepared_transactions};
 use functions::EvalContext;
 use proto::{ClusterVersion, kv::WaitPolicy};
+use settings::{Shortcut, Shortcuts};
 use sql_error::{Notice, SqlError, SqlResult, SqlState};
 use types::{Oid, quote::quote_identifier};
 
@@ -243,12 +244,18 @@ impl<'a> Changes<'a> {
 
     /// A fresh OID.
     pub(crate) async fn new_oid(&self) -> SqlResult<Oid> {
-        Ok(Oid(self.store.new_object_id().await?))
+        Ok(Oid(self.new_storage().await?))
     }
 
     /// A fresh storage id.
     pub(crate) async fn new_storage(&self) -> SqlResult<u32> {
-        self.store.new_object_id().await
+        let id = self.store.new_object_id().await?;
+        if Shortcuts::of(&self.draft.eval).allow(Shortcut::SequenceBlocks) {
+            return Ok(id);
+        }
+        // Another node may have taken a later block.
+        let lowest = self.draft.catalog.last_oid().0 + 1;
+        if id < lowest { self.store.new_object_id_from(lowest).await } else { Ok(id) }
     }
 
     /// A fresh id under which a table or a sequence keeps something at the shards.

@@ -29,7 +29,7 @@ pub enum Shortcut {
     DeferredInserts,
     /// A statement that takes one row from a queue keeps its plan.
     Dequeue,
-    /// A node sets values of a sequence aside.
+    /// A node sets values of a sequence aside, and OIDs.
     SequenceBlocks,
 }
 
