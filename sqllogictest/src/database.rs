@@ -10,7 +10,7 @@ use sqllogictest::{AsyncDB, DBOutput, DefaultColumnType};
 use tokio::runtime::{Builder, Runtime};
 use tokio_postgres::{Client, Config, NoTls, SimpleQueryMessage, types::Type};
 
-use crate::Error;
+use crate::{Error, alternation::Alternation};
 
 /// What both servers are told. The timeout only ends statements that would never answer.
 const SETTINGS: &str = "SET TimeZone = 'UTC'; SET client_min_messages = error; SET statement_timeout = '60s'";
@@ -47,6 +47,8 @@ pub(crate) struct Database {
     engine: Engine,
     server: Config,
     name: String,
+    /// Those of the nodes between which transactions alternate, if there are several.
+    ports: Vec<u16>,
 }
 
 impl Database {
@@ -55,7 +57,18 @@ impl Database {
         let client = administer(server).await?;
         let statement = format!("CREATE DATABASE {name}");
         client.simple_query(&statement).await.map_err(|error| cannot("create a database", error))?;
-        Ok(Self { engine, server: server.clone(), name })
+        Ok(Self { engine, server: server.clone(), name, ports: Vec::new() })
+    }
+
+    /// Has its connections alternate between nodes of this machine.
+    pub(crate) async fn at_nodes(self, ports: Vec<u16>) -> Result<Self, Error> {
+        if ports.len() > 1 {
+            // Otherwise each node takes blocks of values and OIDs, which is right, but not what one session sees.
+            let statement = format!("ALTER DATABASE {} SET sharddb.disabled_shortcuts = sequence_blocks", self.name);
+            let client = administer(&self.server).await?;
+            client.simple_query(&statement).await.map_err(|error| cannot("turn blocks of sequences off", error))?;
+        }
+        Ok(Self { ports, ..self })
     }
 
     pub(crate) fn name(&self) -> &str {
@@ -65,13 +78,18 @@ impl Database {
     /// Opens a connection to the database.
     pub(crate) async fn connect(&self) -> Result<Connection, Failure> {
         let mut config = self.server.clone();
-        let client = open(config.dbname(&self.name)).await?;
+        config.dbname(&self.name);
         let mut settings = SETTINGS.to_owned();
         if let Engine::ShardDb { shards: Some(shards) } = self.engine {
             settings.push_str(&format!("; SET sharddb.default_shards = {shards}"));
         }
+        if self.ports.len() > 1 {
+            let nodes = Alternation::open(&config, &self.ports, &settings).await?;
+            return Ok(Connection { sessions: Sessions::Alternating(nodes), engine: self.engine });
+        }
+        let client = open(&config).await?;
         client.simple_query(&settings).await?;
-        Ok(Connection { client, engine: self.engine })
+        Ok(Connection { sessions: Sessions::One(client), engine: self.engine })
     }
 
     /// Drops the database, and ends its sessions.
@@ -126,6 +144,12 @@ impl From<tokio_postgres::Error> for Failure {
     }
 }
 
+impl From<std::io::Error> for Failure {
+    fn from(error: std::io::Error) -> Self {
+        Self { code: CONNECTION_LOST.to_owned(), message: format!(": {error}") }
+    }
+}
+
 /// A result in text format.
 #[derive(Default)]
 pub(crate) struct Table {
@@ -135,15 +159,27 @@ pub(crate) struct Table {
 
 /// A connection that runs records.
 pub(crate) struct Connection {
-    client: Client,
+    sessions: Sessions,
     engine: Engine,
 }
 
+enum Sessions {
+    One(Client),
+    Alternating(Alternation),
+}
+
 impl Connection {
+    fn client(&self) -> &Client {
+        match &self.sessions {
+            Sessions::One(client) => client,
+            Sessions::Alternating(nodes) => nodes.client(),
+        }
+    }
+
     /// Runs SQL and returns its last result set.
     pub(crate) async fn table(&self, sql: &str) -> Result<Table, Failure> {
         let mut table = Table::default();
-        for message in self.client.simple_query(sql).await? {
+        for message in self.client().simple_query(sql).await? {
             match message {
                 SimpleQueryMessage::RowDescription(columns) => {
                     table = Table { columns: columns.len(), rows: Vec::new() };
@@ -161,7 +197,7 @@ impl Connection {
         let mut types = if is_preparable(sql) { self.column_types(sql).await? } else { Vec::new() };
         let mut rows = Vec::new();
         let mut count = None;
-        for message in self.client.simple_query(sql).await? {
+        for message in self.client().simple_query(sql).await? {
             match message {
                 SimpleQueryMessage::RowDescription(columns) if types.is_empty() => {
                     types = vec![DefaultColumnType::Text; columns.len()];
@@ -180,7 +216,7 @@ impl Connection {
     }
 
     async fn column_types(&self, sql: &str) -> Result<Vec<DefaultColumnType>, Failure> {
-        let statement = self.client.prepare(sql).await?;
+        let statement = self.client().prepare(sql).await?;
         Ok(statement.columns().iter().map(|column| letter(column.type_())).collect())
     }
 }
@@ -191,6 +227,9 @@ impl AsyncDB for Connection {
     type ColumnType = DefaultColumnType;
 
     async fn run(&mut self, sql: &str) -> Result<DBOutput<DefaultColumnType>, Failure> {
+        if let Sessions::Alternating(nodes) = &mut self.sessions {
+            nodes.prepare_for(sql).await?;
+        }
         let answer = self.answer(sql).await;
         let bare = |failure: Failure| Failure { message: String::new(), ..failure };
         if self.engine == Engine::Oracle { answer.map_err(bare) } else { answer }

@@ -10,6 +10,7 @@
 //!
 //! Does not: link the server, or build it.
 
+mod alternation;
 mod command;
 mod compare;
 mod database;

@@ -21,6 +21,7 @@ const SHARED_STATE: &str = "SELECT * FROM pg_authid ORDER BY oid; SELECT * FROM 
 
 pub(crate) struct Pool {
     binary: &'static Path,
+    nodes: usize,
     idle: Mutex<Vec<Pooled>>,
 }
 
@@ -32,8 +33,8 @@ struct Pooled {
 }
 
 impl Pool {
-    pub(crate) fn new(binary: &'static Path) -> Self {
-        Self { binary, idle: Mutex::default() }
+    pub(crate) fn new(binary: &'static Path, nodes: usize) -> Self {
+        Self { binary, nodes, idle: Mutex::default() }
     }
 
     /// Runs a file, which removes its own database. The server of one that fails is not used again.
@@ -49,7 +50,7 @@ impl Pool {
     }
 
     fn start(&self) -> Result<Pooled, Error> {
-        let server = Server::start(self.binary)?;
+        let server = Server::start_cluster(self.binary, self.nodes)?;
         let pristine = shared_state(&server);
         if let Some(error) = pristine.iter().find(|answer| answer.tag == b'E') {
             return Err(Error::Server(format!("cannot read the cluster's state: {:?}", error.field(b'M'))));

@@ -1,8 +1,8 @@
 //! The corpus as tests for `cargo test` and nextest: one for each file and placement.
 //!
-//! Every file runs in a database of its own, once with its tables on one shard
-//! and read through the columnar cache, and once on eight; the answers must be
-//! the same. They were recorded from PostgreSQL 15. `skipif` and `onlyif` with `sharddb` or `postgresql` mark records
+//! Every file runs in a database of its own: with its tables on one shard and read through the columnar cache, on eight shards, and
+//! with its transactions [alternating](crate::alternation) between three nodes. The answers must be the same.
+//! They were recorded from PostgreSQL 15. `skipif` and `onlyif` with `sharddb` or `postgresql` mark records
 //! where the two differ. Failures are expected by SQLSTATE: `statement error 23505`.
 //!
 //! `compare POSTGRESQL SHARDDB FOLDER` as arguments writes how compatible the two are (`compare`).
@@ -11,6 +11,7 @@
 //! that filter tests filter files.
 
 use std::{
+    collections::BTreeMap,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -26,7 +27,8 @@ use crate::{
     slt,
 };
 
-const PLACEMENTS: [(&str, u16); 2] = [("1_shard", 1), ("8_shards", 8)];
+/// Names, shards of each table, and nodes.
+const PLACEMENTS: [(&str, u16, usize); 3] = [("1_shard", 1, 1), ("8_shards", 8, 1), ("3_nodes", 1, 3)];
 
 /// The `main` of a test target without the standard harness. `binary` is the `sharddb` under test.
 pub fn test_corpus(binary: &'static Path) {
@@ -40,17 +42,18 @@ pub fn test_corpus(binary: &'static Path) {
         files.iter().filter(wanted).for_each(|path| record(path, &oracle));
         return;
     }
-    let (servers, marked) = (Arc::new(Pool::new(binary)), files.clone());
+    let (mut pools, marked) = (BTreeMap::new(), files.clone());
     let mut trials = vec![Trial::test("differences_have_reasons", move || have_reasons(&marked))];
-    for (placement, shards) in PLACEMENTS {
+    for (placement, shards, nodes) in PLACEMENTS {
+        let servers = pools.entry(nodes).or_insert_with(|| Arc::new(Pool::new(binary, nodes)));
         for path in &files {
-            let (path, servers) = (path.clone(), Arc::clone(&servers));
+            let (path, servers) = (path.clone(), Arc::clone(servers));
             let title = format!("{placement}/{}", title(&path));
             trials.push(Trial::test(title, move || servers.run(|server| check(&path, server, shards))));
         }
     }
     let conclusion = libtest_mimic::run(&arguments, trials);
-    drop(servers);
+    drop(pools);
     conclusion.exit();
 }
 
@@ -73,6 +76,7 @@ fn check(path: &Path, server: &Server, shards: u16) -> Result<(), Failed> {
     }
     let tally = runtime().block_on(async {
         let database = Database::create(&config, Engine::ShardDb { shards: Some(shards) }).await?;
+        let database = database.at_nodes(server.ports()).await?;
         let tally = slt::run(records, &database).await;
         // If it stays, as with a prepared transaction in it, the pool sees that and ends the server.
         let _stays = database.remove().await;
