@@ -46,6 +46,12 @@ fn converted_to_base(value: Datum, from: SqlType, to: SqlType, eval: &EvalContex
 /// A row with other columns: by position, what is missing is NULL.
 pub(crate) fn reshaped(row: &Datum, from: Option<&Columns>, to: &Columns, eval: &EvalContext) -> SqlResult<Datum> {
     let Datum::Record(fields) = row else { return Ok(Datum::Null) };
+    if let Some(from) = from.filter(|from| from.len() == to.len() && fields.len() == to.len())
+        && fields.names().is_none()
+        && (0..to.len()).all(|at| fields[at].0 == to[at].1.oid && from[at].1 == to[at].1)
+    {
+        return Ok(row.clone());
+    }
     let field = |(at, (_, target)): (usize, &(String, SqlType))| {
         let Some((oid, value)) = fields.get(at) else { return Ok((target.oid, Datum::Null)) };
         let from = from.and_then(|from| from.get(at)).map_or(SqlType::new(*oid), |(_, sql_type)| *sql_type);

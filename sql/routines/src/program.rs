@@ -33,6 +33,8 @@ pub(crate) struct Program {
     pub(crate) shown: String,
     /// Those that it may ask OLD and NEW for.
     pub(crate) system_columns: catalog::SystemColumns,
+    /// It may name a variable that tells of its trigger, be it by escapes.
+    pub(crate) asks_about_trigger: bool,
     /// Invalid for DO.
     pub(crate) routine: types::Oid,
     pub(crate) function: Function,
@@ -134,6 +136,8 @@ impl Program {
             only_computes,
             changes_at_cursors,
             system_columns: catalog::SystemColumns::named_in(body),
+            asks_about_trigger: (body.as_bytes().windows(3))
+                .any(|letters| letters.eq_ignore_ascii_case(b"tg_") || letters.eq_ignore_ascii_case(b"u&\"")),
             may_defer: !shows_progress(body),
             texts,
         })

@@ -157,7 +157,8 @@ pub fn parameter(name: &str) -> Option<&'static Parameter> {
 
 /// Position in [`parameters`] of the parameter with this name, whatever its case.
 pub(crate) fn position(name: &str) -> Option<usize> {
-    registry().positions.get(&name.to_lowercase()).copied()
+    let positions = &registry().positions;
+    positions.get(name).or_else(|| positions.get(&name.to_lowercase())).copied()
 }
 
 /// The stored value of a parameter of the cluster.

@@ -120,9 +120,9 @@ impl Triggers {
 
 impl Trigger {
     /// Whether its UPDATE OF lets it fire for an event that assigns the columns at these positions.
-    pub fn is_about(&self, event: TriggerEvent, assigned: &[usize]) -> bool {
+    pub fn is_about(&self, event: TriggerEvent, assigned: impl FnOnce() -> Vec<usize>) -> bool {
         event != TriggerEvent::Update
             || self.columns.is_empty()
-            || self.columns.iter().any(|column| assigned.contains(column))
+            || assigned().iter().any(|column| self.columns.contains(column))
     }
 }

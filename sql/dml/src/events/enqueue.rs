@@ -60,14 +60,14 @@ impl Enqueuer<'_> {
         if self.plan.traits.writes_first && self.plan.source.reads_tables() {
             self.host.txn().snapshot().await?;
         }
-        let assigned = table.with_outdated(&self.plan.updated);
+        let assigned = || table.with_outdated(&self.plan.updated);
         for event in self.plan.events() {
             let changes = self.queue.changes_of(table.descriptor().oid, event);
             if std::mem::replace(&mut self.queue.changes[changes].has_begun, true) {
                 continue;
             }
             for (_, trigger) in table.triggers.matching(TriggerTiming::Before, false, event) {
-                if trigger.is_about(event, &assigned)
+                if trigger.is_about(event, assigned)
                     && condition_holds(self.host, (table, trigger), (&absent, &absent), self.at).await?
                 {
                     self.host.fire(&table.triggers.firing(trigger, event, absent.clone(), absent.clone())).await?;
@@ -81,12 +81,12 @@ impl Enqueuer<'_> {
     #[boxed::future]
     pub(crate) async fn after_statement(&mut self) -> SqlResult<()> {
         let (table, absent) = (&self.plan.target.named, RowVersion::absent());
-        let assigned = table.with_outdated(&self.plan.updated);
+        let assigned = || table.with_outdated(&self.plan.updated);
         for event in self.plan.events().rev() {
             let changes = self.queue.changes_of(table.descriptor().oid, event);
             self.queue.changes[changes].last_end += 1;
             for (number, trigger) in table.triggers.matching(TriggerTiming::After, false, event) {
-                if trigger.is_about(event, &assigned)
+                if trigger.is_about(event, assigned)
                     && condition_holds(self.host, (table, trigger), (&absent, &absent), self.at).await?
                 {
                     let stamp = self.queue.changes[changes].last_end;
@@ -222,7 +222,7 @@ impl Enqueuer<'_> {
         let (table, assigned) = (target.table(row.holder), &self.plan.updated);
         let trigger = &table.triggers.list[number];
         if !trigger.descriptor.events.contains(&event)
-            || !trigger.is_about(event, &table.with_outdated(&target.own_columns(row.holder, assigned)))
+            || !trigger.is_about(event, || table.with_outdated(&target.own_columns(row.holder, assigned)))
         {
             return Ok(());
         }

@@ -258,7 +258,8 @@ impl Pipeline<'_> {
         if !table.triggers.has(timing, true, event) {
             return Ok(true);
         }
-        let assigned = table.with_outdated(&self.plan.target.own_columns(row.holder, &self.plan.updated));
+        let (plan, holder) = (self.plan, row.holder);
+        let assigned = || table.with_outdated(&plan.target.own_columns(holder, &plan.updated));
         let old = if row.step.inserts() {
             RowVersion::absent()
         } else {
@@ -267,7 +268,7 @@ impl Pipeline<'_> {
         let mut new =
             if row.step.deletes() { RowVersion::absent() } else { table.triggers.version(&row.new.row, &[], 0) };
         for (_, trigger) in
-            table.triggers.matching(timing, true, event).filter(|(_, trigger)| trigger.is_about(event, &assigned))
+            table.triggers.matching(timing, true, event).filter(|(_, trigger)| trigger.is_about(event, assigned))
         {
             if !condition_holds(self.host, (table, trigger), (&old, &new), self.at).await? {
                 continue;

@@ -124,7 +124,12 @@ impl<T: Spill> Spill for Vec<T> {
     }
 
     fn decode(input: &mut &[u8]) -> SqlResult<Self> {
-        (0..u32::decode(input)?).map(|_| T::decode(input)).collect()
+        let count = u32::decode(input)? as usize;
+        let mut items = Self::with_capacity(count.min(input.len()));
+        for _ in 0..count {
+            items.push(T::decode(input)?);
+        }
+        Ok(items)
     }
 }
 

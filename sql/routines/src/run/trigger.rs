@@ -70,7 +70,7 @@ impl Answers {
 impl Run {
     /// OLD, NEW and what tells of the trigger.
     fn declare_trigger(&mut self, firing: &Firing<'_>) {
-        let Firing { trigger, relation, event, .. } = firing;
+        let Firing { trigger, relation, .. } = firing;
         let kind = || match relation.oid.row_type() {
             Some(oid) => Kind::Row(SqlType::new(oid), Arc::clone(&relation.columns)),
             None => Kind::Record(Some(Arc::clone(&relation.columns))),
@@ -87,6 +87,17 @@ impl Run {
                 self.frame.declare_system(slot, *column, version.value(*column, relation.oid, row));
             }
         }
+        for (name, rows) in [(&trigger.old_table, &firing.old_rows), (&trigger.new_table, &firing.new_rows)] {
+            if let Some(name) = name {
+                self.frame.declare_table(name, Arc::clone(&relation.columns), rows.clone());
+            }
+        }
+        if self.program.asks_about_trigger {
+            self.declare_trigger_facts(firing);
+        }
+    }
+
+    fn declare_trigger_facts(&mut self, Firing { trigger, relation, event, .. }: &Firing<'_>) {
         let timing = match trigger.timing {
             TriggerTiming::Before => "BEFORE",
             TriggerTiming::After => "AFTER",
@@ -113,11 +124,6 @@ impl Run {
             Kind::Value(SqlType::new(Oid::TEXT.array_type().unwrap_or_default())),
             arguments(trigger, count),
         );
-        for (name, rows) in [(&trigger.old_table, &firing.old_rows), (&trigger.new_table, &firing.new_rows)] {
-            if let Some(name) = name {
-                self.frame.declare_table(name, Arc::clone(&relation.columns), rows.clone());
-            }
-        }
     }
 }
 
