@@ -58,11 +58,13 @@ impl Record {
 
     fn text(&self) -> String {
         let Self { volume, first_segment, last_segment, log_length, engine_stamp, outdated } = self;
-        let text = format!(
+        let mut text = format!(
             "volume = {volume}\nfirst-segment = {first_segment}\nlast-segment = {last_segment}\nlog-length = {log_length}\n\
              engine-stamp = {engine_stamp}\noutdated = {outdated}\n"
         );
-        format!("{text:FILE_BYTES$}")
+        // Not by a width in the format, which would write each space by itself after every sync of the log.
+        text.push_str(&" ".repeat(FILE_BYTES.saturating_sub(text.len())));
+        text
     }
 
     fn has_log(&self) -> bool {
