@@ -1,0 +1,137 @@
+//! The server's allocator: mimalloc, behind a cache of freed blocks for each thread.
+//!
+//! mimalloc hands out all blocks of a page before it reuses one, so a statement's futures and buffers would land in memory that has left
+//! the processor's cache. Here the block that was freed last is reused first.
+//!
+//! # Invariant
+//! A block whose layout has a [`SizeClass`] is mimalloc's, and has at least that class's size and alignment.
+
+mod size_class;
+mod thread_cache;
+
+use std::{
+    alloc::{GlobalAlloc, Layout},
+    ptr,
+};
+
+use mimalloc::MiMalloc;
+
+use crate::{size_class::SizeClass, thread_cache::ThreadCache};
+
+thread_local! {
+    /// An ending thread may allocate after this is gone, and then does without.
+    static CACHE: ThreadCache = const { ThreadCache::new() };
+}
+
+/// To be named by `#[global_allocator]`.
+pub struct Allocator;
+
+/// What mimalloc is asked for.
+fn rounded(layout: Layout) -> Layout {
+    SizeClass::of(layout).map_or(layout, SizeClass::layout)
+}
+
+// SAFETY: by the invariant any block of a class serves any layout of that class, and the cache hands each block out once.
+unsafe impl GlobalAlloc for Allocator {
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        let cached = SizeClass::of(layout).and_then(|class| CACHE.try_with(|cache| cache.pop(class)).ok()?);
+        // SAFETY: rounding leaves the size above zero.
+        cached.map_or_else(|| unsafe { MiMalloc.alloc(rounded(layout)) }, ptr::NonNull::as_ptr)
+    }
+
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        // SAFETY: as in `alloc`.
+        unsafe { MiMalloc.alloc_zeroed(rounded(layout)) }
+    }
+
+    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        // SAFETY: the caller gives up a block that was allocated for this layout.
+        unsafe {
+            let keep = |class| CACHE.try_with(|cache| cache.push(class, block)) == Ok(true);
+            if !SizeClass::of(layout).is_some_and(keep) {
+                MiMalloc.dealloc(block, rounded(layout));
+            }
+        }
+    }
+
+    unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
+        // SAFETY: the caller vouches for the block and for the new layout. Two live blocks do not overlap.
+        unsafe {
+            let new = Layout::from_size_align_unchecked(size, layout.align());
+            match SizeClass::of(new) {
+                None => MiMalloc.realloc(block, rounded(layout), size),
+                class if class == SizeClass::of(layout) => block,
+                _ => {
+                    let moved = self.alloc(new);
+                    if !moved.is_null() {
+                        ptr::copy_nonoverlapping(block, moved, layout.size().min(size));
+                        self.dealloc(block, layout);
+                    }
+                    moved
+                }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{sync::mpsc, thread};
+
+    use super::*;
+
+    #[global_allocator]
+    static ALLOCATOR: Allocator = Allocator;
+
+    fn pattern(length: usize) -> Vec<u8> {
+        (0..length).map(|at| (at + length) as u8).collect()
+    }
+
+    #[test]
+    fn the_block_that_was_freed_last_is_reused_first_and_zeroed_on_request() {
+        let first = vec![1_u8; 3000];
+        let address = first.as_ptr();
+        drop(first);
+        let second = vec![2_u8; 3001];
+        assert_eq!(second.as_ptr(), address);
+        drop(second);
+        assert!(vec![0_u8; 3000].iter().all(|byte| *byte == 0));
+    }
+
+    #[test]
+    fn a_block_keeps_its_bytes_and_alignment_from_any_size_to_any_other() {
+        let sizes = [1, 8, 16, 17, 128, 129, 160, 1025, 16 << 10, (16 << 10) + 1, 1 << 20];
+        for (align, from, to) in
+            [1, 8, 16, 64].into_iter().flat_map(|align| sizes.map(|from| sizes.map(|to| (align, from, to)))).flatten()
+        {
+            let (layout, bytes) = (|size| Layout::from_size_align(size, align).expect("a layout"), pattern(from));
+            // SAFETY: each block is used within its layout, and freed once.
+            unsafe {
+                let block = Allocator.alloc(layout(from));
+                block.copy_from(bytes.as_ptr(), from);
+                let block = Allocator.realloc(block, layout(from), to);
+                assert!(block.addr().is_multiple_of(align));
+                assert_eq!(std::slice::from_raw_parts(block, from.min(to)), &bytes[..from.min(to)]);
+                block.write_bytes(0xff, to);
+                Allocator.dealloc(block, layout(to));
+            }
+        }
+    }
+
+    #[test]
+    fn blocks_pass_between_threads_and_outlive_them() {
+        let (sender, receiver) = mpsc::channel();
+        let kept: Vec<Vec<u8>> = thread::scope(|scope| {
+            for (first, sender) in std::iter::repeat_n(sender, 4).enumerate() {
+                scope.spawn(move || {
+                    for length in (first..20_000).step_by(37) {
+                        drop(std::hint::black_box(pattern(length)));
+                        sender.send(pattern(length)).expect("the test waits");
+                    }
+                });
+            }
+            receiver.into_iter().filter(|bytes| bytes.len().is_multiple_of(2)).collect()
+        });
+        assert!(kept.len() > 1000 && kept.iter().all(|bytes| *bytes == pattern(bytes.len())));
+    }
+}
