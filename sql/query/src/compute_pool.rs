@@ -4,6 +4,8 @@
 //! step. Whoever waits for the rows must be able to give up in the middle of it, and the threads that look after sockets, timers
 //! and Raft must not stand still meanwhile. So a query begins where it is asked for, which is fastest, and moves to [`Computing`]
 //! once it has shown that it takes long. One with several partitions has tasks of its own anyway, and begins there.
+//!
+//! The move changes no result: what has effects for each row stays in step with its reader.
 
 use std::{
     pin::Pin,
@@ -15,7 +17,10 @@ use std::{
 use arrow::datatypes::SchemaRef;
 use datafusion::{
     execution::{RecordBatchStream, SendableRecordBatchStream, TaskContext},
-    physical_plan::{ExecutionPlan, ExecutionPlanProperties, execute_stream, stream::RecordBatchReceiverStream},
+    physical_plan::{
+        ExecutionPlan, ExecutionPlanProperties, execute_stream,
+        stream::{RecordBatchReceiverStream, RecordBatchStreamAdapter},
+    },
     prelude::SessionConfig,
 };
 use futures::{Stream, StreamExt, stream};
@@ -23,11 +28,12 @@ use plan::limits::THREAD_STACK_BYTES;
 use sql_error::{SqlError, SqlResult};
 use tokio::{
     runtime::{Builder, Handle, Runtime, RuntimeFlavor},
+    sync::Notify,
     time::Instant,
 };
 use types::interrupt;
 
-use crate::context::failed;
+use crate::{context::failed, operators::has_effects_by_row};
 
 /// What a query may compute before it moves: several times what a short one needs.
 const SHORT: Duration = Duration::from_millis(20);
@@ -77,20 +83,35 @@ impl Drop for Computing {
     }
 }
 
+/// When rows that have moved are computed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Pace {
+    Ahead,
+    /// Each batch only once it is asked for, so that it sees what the reader has done with the one before.
+    OnDemand,
+}
+
+impl Pace {
+    pub(crate) fn of(plan: &Arc<dyn ExecutionPlan>) -> Self {
+        if has_effects_by_row(plan) { Self::OnDemand } else { Self::Ahead }
+    }
+}
+
 /// Starts a plan, which moves if it takes long.
 pub(crate) fn start(plan: Arc<dyn ExecutionPlan>, task: &Arc<TaskContext>) -> SqlResult<SendableRecordBatchStream> {
     let run = |plan| execute_stream(plan, Arc::clone(task)).map_err(failed);
+    let pace = Pace::of(&plan);
     if !is_parallel(&plan) {
-        return Ok(apart(run(plan)?, task));
+        return Ok(apart(run(plan)?, pace, task));
     }
     let computing = Computing::of(task.session_config());
     let _there = computing.enter();
-    Ok(Apart::after(Duration::ZERO, run(plan)?, task))
+    Ok(Apart::after(Duration::ZERO, run(plan)?, pace, task))
 }
 
 /// Has rows move if they take long.
-pub(crate) fn apart(rows: SendableRecordBatchStream, task: &Arc<TaskContext>) -> SendableRecordBatchStream {
-    Apart::after(SHORT, rows, task)
+pub(crate) fn apart(rows: SendableRecordBatchStream, pace: Pace, task: &Arc<TaskContext>) -> SendableRecordBatchStream {
+    Apart::after(SHORT, rows, pace, task)
 }
 
 fn is_parallel(plan: &Arc<dyn ExecutionPlan>) -> bool {
@@ -101,14 +122,20 @@ struct Apart {
     schema: SchemaRef,
     /// `None` only while it moves.
     rows: Option<SendableRecordBatchStream>,
+    pace: Pace,
     task: Arc<TaskContext>,
     /// Time that it may still take here; `None` once it has moved.
     left: Option<Duration>,
 }
 
 impl Apart {
-    fn after(time: Duration, rows: SendableRecordBatchStream, task: &Arc<TaskContext>) -> SendableRecordBatchStream {
-        Box::pin(Self { schema: rows.schema(), rows: Some(rows), task: Arc::clone(task), left: Some(time) })
+    fn after(
+        time: Duration,
+        rows: SendableRecordBatchStream,
+        pace: Pace,
+        task: &Arc<TaskContext>,
+    ) -> SendableRecordBatchStream {
+        Box::pin(Self { schema: rows.schema(), rows: Some(rows), pace, task: Arc::clone(task), left: Some(time) })
     }
 }
 
@@ -133,12 +160,40 @@ fn moved(mut rows: SendableRecordBatchStream, there: &Handle) -> SendableRecordB
     receiver.build()
 }
 
+/// The same without computing ahead.
+fn moved_on_demand(rows: SendableRecordBatchStream, there: &Handle) -> SendableRecordBatchStream {
+    let demand = Arc::new(Notify::new());
+    let asked = Arc::clone(&demand);
+    let rows = with_step_before_each(rows, move || Arc::clone(&asked).notified_owned());
+    with_step_before_each(moved(rows, there), move || {
+        demand.notify_one();
+        std::future::ready(())
+    })
+}
+
+/// Takes a step once for each batch that is asked for, however often the stream is polled for it.
+fn with_step_before_each<Step: Future<Output = ()> + Send + 'static>(
+    rows: SendableRecordBatchStream,
+    step: impl Fn() -> Step + Send + 'static,
+) -> SendableRecordBatchStream {
+    let schema = rows.schema();
+    let batches = stream::unfold(rows, move |mut rows| {
+        let step = step();
+        async move {
+            step.await;
+            Some((rows.next().await?, rows))
+        }
+    });
+    Box::pin(RecordBatchStreamAdapter::new(schema, batches.fuse()))
+}
+
 impl Stream for Apart {
     type Item = <SendableRecordBatchStream as Stream>::Item;
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         if self.left.take_if(|left| left.is_zero()).is_some() {
-            self.rows = self.rows.take().map(|rows| moved(rows, &Computing::of(self.task.session_config())));
+            let move_to = if self.pace == Pace::Ahead { moved } else { moved_on_demand };
+            self.rows = self.rows.take().map(|rows| move_to(rows, &Computing::of(self.task.session_config())));
         }
         let Some(rows) = &mut self.rows else { return Poll::Ready(None) };
         let begun = Instant::now();

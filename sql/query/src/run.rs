@@ -24,7 +24,7 @@ use types::Datum;
 use crate::{
     Place, RunContext,
     batch_size::batch_rows,
-    compute_pool,
+    compute_pool::{self, Pace},
     context::{Statement, View, failed},
     explain::{Explained, Figure, Note, folds_hidden_values},
     first_rows,
@@ -103,7 +103,7 @@ pub(crate) fn execute(
         None if context.one_by_one
             && let Some(rows) = sequential(&plan, statement) =>
         {
-            Ok(compute_pool::apart(rows, &statement.task))
+            Ok(compute_pool::apart(rows, Pace::of(&plan), &statement.task))
         }
         None => compute_pool::start(plan, &statement.task),
     }

@@ -51,6 +51,10 @@ impl Operator for Compute {
         self.one_by_one.then(|| Arc::new(Self { one_by_one: false, ..self.clone() }) as Arc<dyn Operator>)
     }
 
+    fn has_effects_by_row(&self) -> bool {
+        self.one_by_one
+    }
+
     fn open(&self, mut inputs: Inputs) -> SqlResult<SendableRecordBatchStream> {
         let run = Run { spec: self.clone(), input: inputs.single(), schema: Arc::clone(&inputs.schema), batch: None };
         let batches = futures::stream::try_unfold(run, |mut run| async move {

@@ -38,6 +38,11 @@ pub(crate) trait Operator: fmt::Debug + Send + Sync + 'static {
         None
     }
 
+    /// Whether it hands on single rows because computing one has effects, which must not come before the row is asked for.
+    fn has_effects_by_row(&self) -> bool {
+        false
+    }
+
     /// Starts. Dropping the stream ends everything it has started.
     fn open(&self, inputs: Inputs) -> SqlResult<SendableRecordBatchStream>;
 }
@@ -123,6 +128,12 @@ pub(crate) fn at_once(plan: Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan> {
     let Some(operator) = node.operator.at_once() else { return plan };
     let (children, properties, metrics) = (node.children.clone(), Arc::clone(&node.properties), node.metrics.clone());
     Arc::new(OperatorExec { operator, children, properties, metrics })
+}
+
+/// Whether any operator of a plan [has effects by row](Operator::has_effects_by_row).
+pub(crate) fn has_effects_by_row(plan: &Arc<dyn ExecutionPlan>) -> bool {
+    plan.downcast_ref::<OperatorExec>().is_some_and(|node| node.operator.has_effects_by_row())
+        || plan.children().into_iter().any(has_effects_by_row)
 }
 
 impl OperatorExec {

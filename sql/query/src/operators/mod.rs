@@ -31,7 +31,7 @@ pub(crate) use compare::Comparison;
 pub(crate) use compute::Compute;
 pub(crate) use dedup::Dedup;
 pub(crate) use each::{Columns, Keep};
-pub(crate) use exec::{Inputs, Operator, OperatorExec, at_once};
+pub(crate) use exec::{Inputs, Operator, OperatorExec, at_once, has_effects_by_row};
 pub(crate) use limit_ties::LimitTies;
 pub(crate) use lookup::{KEPT, KEYS_MAX, Lookup, LookupKey, LookupSpec, Narrowing};
 pub(crate) use nested_loop::NestedLoop;

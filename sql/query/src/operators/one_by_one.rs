@@ -10,7 +10,10 @@ use futures::{StreamExt, future::ready, stream};
 use sql_error::SqlResult;
 
 use super::{Inputs, Operator, OperatorExec, PlainExec};
-use crate::{compute_pool::apart, context::failed};
+use crate::{
+    compute_pool::{Pace, apart},
+    context::failed,
+};
 
 /// Cuts batches into rows.
 #[derive(Debug)]
@@ -21,9 +24,13 @@ impl Operator for OneByOne {
         "OneByOne"
     }
 
+    fn has_effects_by_row(&self) -> bool {
+        true
+    }
+
     fn open(&self, mut inputs: Inputs) -> SqlResult<SendableRecordBatchStream> {
         // What they are made of may be computed ahead.
-        let rows = apart(inputs.single(), &inputs.task).flat_map(|batch| match batch {
+        let rows = apart(inputs.single(), Pace::Ahead, &inputs.task).flat_map(|batch| match batch {
             Ok(batch) => stream::iter((0..batch.num_rows()).map(move |at| Ok(batch.slice(at, 1)))).left_stream(),
             Err(error) => stream::once(ready(Err(failed(error)))).right_stream(),
         });
