@@ -2,6 +2,7 @@ import itertools
 import json
 import shutil
 import signal
+import socket
 import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -261,6 +262,54 @@ def test_a_running_call_outlives_cancelled_ones_and_ends_before_its_node():
 
         node.process.terminate()
         eventually("a refusal", lambda: status(Client(node).Get, shard, key=b"k") == "UNAVAILABLE")
+        holder.execute("COMMIT")
+        assert put.result() == "OK"
+
+
+def test_a_call_that_crosses_the_goaway_ends_no_other():
+    data, headers, settings, ping, goaway, window_update = 0, 1, 4, 6, 7, 8
+    ack = end_stream = 1
+    end_headers = 4
+    fields = {b":method": b"POST", b":scheme": b"http", b":path": b"/grpc.health.v1.Health/Check", b"content-type": b"application/grpc"}
+    check = b"".join(bytes([0, len(name), *name, len(value), *value]) for name, value in fields.items())
+
+    def frame(kind, flags, stream, payload=b""):
+        return len(payload).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + payload
+
+    with cluster(1, listening) as (node,), node.connect() as holder, ThreadPoolExecutor() as pool:
+        client = Client(node)
+        shard = client.new()
+        client.Put(shard, entry=entry(b"k"))
+        holder.execute(f"BEGIN; SELECT FROM sharddb_kv.shard_{shard} FOR UPDATE".encode())
+        put = pool.submit(status, client.Put, shard, entry=entry(b"k", b"new"))
+        eventually("the wait that keeps the node", lambda: node.value("SELECT count(*) FROM pg_locks WHERE NOT granted"))
+        host, port = address(node).rsplit(":", 1)
+        with socket.create_connection((host, int(port)), timeout=60) as raw, raw.makefile("rb") as answers:
+
+            def read_until(wanted):
+                while True:
+                    head = answers.read(9)
+                    assert head, "the connection is closed"
+                    payload = answers.read(int.from_bytes(head[:3], "big"))
+                    assert head[3] != goaway or payload[4:8] == bytes(4), "GOAWAY with an error"
+                    if (head[3], head[4]) == (ping, 0):
+                        raw.sendall(frame(ping, ack, 0, payload))
+                    if (head[3], head[4], int.from_bytes(head[5:], "big")) == wanted:
+                        return
+
+            def round_trip():
+                raw.sendall(frame(ping, 0, 0, bytes(8)))
+                read_until((ping, ack, 0))
+
+            raw.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(settings, 0, 0) + frame(headers, end_headers, 1, check))
+            round_trip()
+            node.process.terminate()
+            read_until((goaway, 0, 0))
+            round_trip()
+            raw.sendall(frame(headers, end_headers, 3, check) + frame(window_update, 0, 3, (5).to_bytes(4, "big")))
+            for stream in [1, 3]:
+                raw.sendall(frame(data, end_stream, stream, bytes(5)))
+                read_until((headers, end_headers | end_stream, stream))
         holder.execute("COMMIT")
         assert put.result() == "OK"
 

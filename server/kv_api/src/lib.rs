@@ -8,6 +8,7 @@
 //! * A shard's state is the name of its table. Only `lifecycle` gives such names.
 
 mod error;
+mod go_away;
 mod lifecycle;
 mod limits;
 mod listener;

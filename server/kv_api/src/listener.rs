@@ -20,6 +20,7 @@ use tonic::{Status, body::Body, codegen::Service, server::NamedService};
 use tonic_health::{ServingStatus, server::HealthReporter};
 
 use crate::{
+    go_away::GoAway,
     limits::{MESSAGE_BYTES_MAX, STEP_TIME_MAX, in_time},
     pool::{Pool, STREAMS_MAX},
     service::Call,
@@ -182,12 +183,14 @@ impl Server {
         let service = service_fn(|request| self.answer(&pool, request));
         let mut builder = http2::Builder::new(TokioExecutor::new());
         builder.max_concurrent_streams(STREAMS_MAX as u32).max_pending_accept_reset_streams(CANCELLED_UNSEEN_MAX);
-        let (mut connection, mut idle_looks) = (pin!(builder.serve_connection(TokioIo::new(stream), service)), 0);
+        let go_away = GoAway::default();
+        let stream = TokioIo::new(go_away.attach(stream));
+        let (mut connection, mut idle_looks) = (pin!(builder.serve_connection(stream, service)), 0);
         while idle_looks <= IDLE_LOOKS_MAX {
             tokio::select! {
                 ended = &mut connection => return ended.map_err(io::Error::other),
                 () = self.stopping.cancelled() => {
-                    connection.as_mut().graceful_shutdown();
+                    go_away.request();
                     return connection.await.map_err(io::Error::other);
                 }
                 () = sleep(LOOK_INTERVAL) => {}
@@ -195,7 +198,7 @@ impl Server {
             // Each running call holds the pool.
             idle_looks = if pool.expire() || Arc::strong_count(&pool) > 1 { 0 } else { idle_looks + 1 };
             if idle_looks == IDLE_LOOKS_MAX {
-                connection.as_mut().graceful_shutdown();
+                go_away.request();
             }
         }
         Ok(())
