@@ -22,6 +22,8 @@ use types::Oid;
 
 use crate::{home_of, sequence::lock_position};
 
+/// Versions of the catalog that one commit tries.
+const VERSIONS_MAX: usize = 5;
 /// OIDs below are the system's, but for the first schema.
 const FIRST_NEEDED: u32 = crate::PUBLIC_SCHEMA.0;
 
@@ -89,6 +91,25 @@ impl CatalogChange {
     /// Commits the transaction, with a version of the catalog for it.
     #[boxed::future]
     pub async fn commit(&self, client: &kv::Client, txn: &PreparedTxn) -> SqlResult<()> {
+        let alone = self.begin_version(client).await?;
+        client.end_prepared(txn, true).await?;
+        let mut outcome = alone.commit().await.map_err(SqlError::from);
+        // Its lock was lost, so a later version may have been read without these descriptors.
+        for _ in 1..VERSIONS_MAX {
+            if outcome.is_ok() {
+                break;
+            }
+            outcome = async { Ok(self.begin_version(client).await?.commit().await?) }.await;
+        }
+        outcome.map(drop).map_err(|error| {
+            let message =
+                format!("the transaction is committed, but not every node may know of its changes yet: {error}");
+            SqlError::new(SqlState::StatementCompletionUnknown, message)
+        })
+    }
+
+    /// Announces and notes a version of the catalog. Answers the transaction that commits it.
+    async fn begin_version(&self, client: &kv::Client) -> SqlResult<kv::Txn> {
         let mut alone = client.begin(kv::TxnOptions::default());
         lock_position(&mut alone, &crate::version_key()).await?;
         let version = client.meta().bump_catalog().await?;
@@ -100,10 +121,8 @@ impl CatalogChange {
         lock_position(&mut noting, &key).await?;
         noting.put(key, note);
         noting.commit().await?;
-        client.end_prepared(txn, true).await?;
         alone.put(crate::version_key(), crate::encode_version(version.0));
-        alone.commit().await?;
-        Ok(())
+        Ok(alone)
     }
 }
 

@@ -87,6 +87,7 @@ pub fn check_gid(gid: &str) -> SqlResult<()> {
 /// Writes down a transaction that is about to be prepared.
 #[boxed::future]
 pub async fn register(client: &kv::Client, entry: &Entry) -> SqlResult<()> {
+    let is_full = count_rows(client).await? >= PREPARED_MAX;
     let key = crate::prepared_key(&entry.gid);
     let mut txn = client.begin(kv::TxnOptions::default());
     if let Some(row) = lock_position(&mut txn, &key).await?
@@ -95,7 +96,7 @@ pub async fn register(client: &kv::Client, entry: &Entry) -> SqlResult<()> {
         let message = format!("transaction identifier \"{}\" is already in use", entry.gid);
         return Err(SqlError::new(SqlState::DuplicateObject, message));
     }
-    if rows(client).await?.len() >= PREPARED_MAX {
+    if is_full {
         let message = "maximum number of prepared transactions reached";
         return Err(SqlError::new(SqlState::OutOfMemory, message)
             .with_hint(format!("There may be {PREPARED_MAX} at once. Commit or roll back some of them.")));
@@ -130,8 +131,31 @@ pub async fn end(
         _ => client.end_prepared(&entry.txn, commit).await?,
     }
     txn.delete(key);
-    txn.commit().await?;
+    // The transaction has ended, so no error may suggest that it has not.
+    if let Err(error) = txn.commit().await {
+        tracing::debug!(%error, "the row of a prepared transaction is left over");
+    }
     Ok(())
+}
+
+/// Answers how many rows there are. If they reach their bound, those that are left over are removed first.
+async fn count_rows(client: &kv::Client) -> SqlResult<usize> {
+    let entries = rows(client).await?;
+    if entries.len() < PREPARED_MAX {
+        return Ok(entries.len());
+    }
+    let standings = try_join_all(entries.iter().map(|entry| client.standing(&entry.txn))).await?;
+    let mut count = entries.len();
+    for (entry, _) in entries.iter().zip(standings).filter(|(_, standing)| *standing == Standing::Ended) {
+        let (key, mut txn) = (crate::prepared_key(&entry.gid), client.begin(kv::TxnOptions::default()));
+        let now = lock_position(&mut txn, &key).await?.map(|row| Entry::decode(&entry.gid, &row)).transpose()?;
+        if now.as_ref() == Some(entry) {
+            txn.delete(key);
+            count -= 1;
+        }
+        txn.commit().await?;
+    }
+    Ok(count)
 }
 
 /// Every transaction that waits for its end, the oldest first.
