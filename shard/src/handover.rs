@@ -4,6 +4,7 @@
 //! * A successor that takes over exported locks finds them as they were when their leader last served. A leader that has exported
 //!   its locks serves on only after it has committed an entry, which voids the export.
 //! * While a split leaves its new shards to any node, no lock is granted in them.
+//! * Neither shard of a merge is handed over while its commit is in flight: the export would have the locks of the old span.
 
 use std::{
     sync::{
@@ -18,6 +19,7 @@ use futures::{StreamExt, stream};
 use parking_lot::Mutex;
 use proto::kv::{self, command};
 use storage::Span;
+use tokio::sync::OwnedMutexGuard;
 
 use crate::{
     node::Node,
@@ -33,8 +35,8 @@ const HANDOVERS_MAX: usize = 128;
 pub(crate) struct Handover {
     /// The term in which the locks were exported, unless that is void.
     exported_in: AtomicU64,
-    /// Held for a whole attempt.
-    attempt: tokio::sync::Mutex<()>,
+    /// Held for a whole attempt, and by whoever [excludes](Self::exclude) one.
+    attempt: Arc<tokio::sync::Mutex<()>>,
     /// The first key of the shards that a split is about to leave to any node.
     closed_from: Mutex<Option<Bytes>>,
 }
@@ -53,10 +55,16 @@ impl Handover {
         self.exported_in.load(Ordering::SeqCst) == term
     }
 
+    /// Keeps the lead from being handed over, unless that is under way.
+    pub(crate) fn exclude(replica: &Replica) -> Result<OwnedMutexGuard<()>, Failure> {
+        let held = Arc::clone(&replica.handover.attempt).try_lock_owned();
+        held.map_err(|_| in_use(replica.shared.shard, "is being handed over or merged"))
+    }
+
     /// Hands the lead to another voter. Unless it `is_urgent`, it refuses where a transaction has more locks than can go along.
     async fn run(replica: &Replica, to: u64, is_urgent: bool) -> Result<(), Failure> {
         let this = &replica.handover;
-        let _attempt = this.attempt.try_lock().map_err(|_| in_use(replica.shared.shard, "is being handed over"))?;
+        let _attempt = if is_urgent { Arc::clone(&this.attempt).lock_owned().await } else { Self::exclude(replica)? };
         let at = replica.here()?;
         let export = || replica.shared.locks.export(&replica.shared.span(), raft::TRANSFER_PAYLOAD_BYTES_MAX);
         if !is_urgent && !export().is_whole {

@@ -13,9 +13,13 @@ use proto::{
     Epoch, ShardId,
     kv::{self, change_range::Step, command, response},
 };
-use tokio::time::{Instant, sleep};
+use tokio::{
+    sync::OwnedMutexGuard,
+    time::{Instant, sleep},
+};
 
 use crate::{
+    handover::Handover,
     node::Node,
     replica::{Failure, Replica, in_use, read_failure},
     requests::done,
@@ -48,15 +52,13 @@ impl Node {
                 return Err(Failure::Internal("only a leader takes this step".to_owned()));
             }
         };
-        if step == Step::CommitMerge {
-            self.prepare_commit(&replica, &change).await?;
-        }
-        // In a task of its own, so that the members stay for as long as the outcome is open.
+        let leads = if step == Step::CommitMerge { Some(self.prepare_commit(&replica, &change).await?) } else { None };
+        // In a task of its own, so that the members and the leads stay for as long as the outcome is open.
         let proposer = Arc::clone(&replica);
         let proposal = tokio::spawn(async move {
             let outcome = proposer.propose_to_end(at, command::Body::ChangeRange(change), Vec::new()).await;
             proposer.group.heartbeat();
-            drop(members);
+            drop((members, leads));
             outcome
         });
         tokio::select! {
@@ -67,15 +69,21 @@ impl Node {
     }
 
     /// Makes up for what lives only in the memory of the right shard's leader. A later leader does so when it takes over.
-    async fn prepare_commit(&self, left: &Replica, commit: &kv::ChangeRange) -> Result<(), Failure> {
+    /// The answer keeps both shards from being handed over.
+    async fn prepare_commit(
+        &self,
+        left: &Replica,
+        commit: &kv::ChangeRange,
+    ) -> Result<[OwnedMutexGuard<()>; 2], Failure> {
         let (merge, range) = (commit.merge.unwrap_or_default(), left.range());
         let right =
             self.replica(merge.right).filter(|right| right.is_frozen_for(&merge) && right.serving_term().is_ok());
-        let is_adjacent = |right: Arc<Replica>| right.shared.span().start == left.shared.span().end;
+        let is_adjacent = |right: &Arc<Replica>| right.shared.span().start == left.shared.span().end;
         // Led here, its locks are in this node's table.
-        if range.merge != Some(merge) || !right.is_some_and(is_adjacent) {
+        let Some(right) = right.filter(|right| range.merge == Some(merge) && is_adjacent(right)) else {
             return Err(in_use(left.shared.shard, "does not have its right neighbour frozen and led beside it"));
-        }
+        };
+        let leads = [Handover::exclude(left)?, Handover::exclude(&right)?];
         if !left.group.members().voters.iter().all(|node| commit.confirmed.contains(node)) {
             return Err(in_use(left.shared.shard, "has got another replica"));
         }
@@ -83,7 +91,7 @@ impl Node {
         let floor = left.environment.oracle.timestamp().await.map_err(Failure::Unreachable)?;
         left.shared.latches.raise_timestamp_cache(floor);
         left.min_commits.raise_all(floor);
-        Ok(())
+        Ok(leads)
     }
 
     pub(crate) async fn flush(&self, left: u64, flush: kv::Flush) -> Result<response::Body, Failure> {
@@ -120,7 +128,7 @@ impl Replica {
     }
 
     /// Keeps the members from changing; refused unless all of them are voters, and that is agreed on.
-    fn hold_members(&self) -> Result<tokio::sync::OwnedMutexGuard<()>, Failure> {
+    fn hold_members(&self) -> Result<OwnedMutexGuard<()>, Failure> {
         let held = Arc::clone(&self.changing_members).try_lock_owned().ok();
         let members = self.group.members();
         let is_settled = !members.joint && members.learners.is_empty() && self.group.members_are_committed();

@@ -24,6 +24,8 @@ use tokio::{runtime::Builder, task::JoinHandle};
 
 /// The usual run takes every seed that is a multiple of this, which has no factor in common with the numbers of operations and paths.
 const STRIDE: u64 = 101;
+/// Further seeds, which have found a fault.
+const REGRESSIONS: [u64; 1] = [87];
 
 struct Enumeration;
 
@@ -69,7 +71,8 @@ async fn enumerate(stage: &Stage, pair: &Pair) -> (usize, usize) {
 }
 
 fn main() -> ExitCode {
-    let slice: Vec<u64> = (0..Operations::read().seeds()).filter(|seed| seed.is_multiple_of(STRIDE)).collect();
+    let slice = (0..Operations::read().seeds()).filter(|seed| seed.is_multiple_of(STRIDE));
+    let slice: Vec<u64> = slice.chain(REGRESSIONS).collect();
     let seeds = harness::Seeds { small: 0..0, large: 0..0, regressions: slice.leak(), twice: &[] };
     let runtime = || Builder::new_current_thread().enable_time().start_paused(true).build().expect("a runtime starts");
     harness::main::<Enumeration>(&seeds, runtime)
