@@ -248,22 +248,17 @@ impl Replica {
         self.shared.locks.note_request(TxnId(header.txn), request.sequence);
         let mut rows = Vec::with_capacity(request.locks.len());
         for lock in &request.locks {
-            let modes = ObjectModes::from_code(lock.mode);
-            let modes = modes.ok_or_else(|| Failure::Internal("an unknown lock mode".to_owned()))?;
-            match self.shared.locks.lock(TxnId(lock.txn), &lock.key, Mode::Object(modes), wait).await {
-                Err(Refusal::Busy) if wait.policy == WaitPolicy::Skip => rows.push(kv::LockedRow::default()),
-                Err(refusal) => return Err(self.lock_failure(refusal, &lock.key)),
-                Ok(()) => {
-                    let tenure = self.shared.locks.tenure_of(TxnId(lock.txn), &lock.key);
-                    // The holder of a transferred lock may have ended at once.
-                    let tenure = tenure.or((wait.policy == WaitPolicy::Skip).then_some(0));
-                    rows.push(kv::LockedRow {
-                        locked: true,
-                        tenure: tenure.ok_or_else(|| self.not_leader())?,
-                        ..Default::default()
-                    });
-                }
+            let (txn, mode) = (TxnId(lock.txn), ObjectModes::from_code(lock.mode).map(Mode::Object));
+            let mode = mode.ok_or_else(|| Failure::Internal("an unknown lock mode".to_owned()))?;
+            if lock.txn != header.txn {
+                let locked = self.shared.locks.add_transferred(txn, &lock.key, mode);
+                rows.push(kv::LockedRow { locked, ..Default::default() });
+                continue;
             }
+            let locked = self.shared.locks.lock(txn, &lock.key, mode, wait).await;
+            locked.map_err(|refusal| self.lock_failure(refusal, &lock.key))?;
+            let tenure = self.shared.locks.tenure_of(txn, &lock.key).ok_or_else(|| self.not_leader())?;
+            rows.push(kv::LockedRow { locked: true, tenure, ..Default::default() });
         }
         self.check_still(at).map(|()| answer(rows))
     }

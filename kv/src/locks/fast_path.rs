@@ -24,7 +24,7 @@ use proto::{
     kv::{self, WaitPolicy, request, response},
 };
 use telemetry::round_trips::fork;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::objects::held_lock;
 use crate::{
@@ -40,6 +40,9 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(1);
 const ASK_AFTER: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
 /// The first and the last pause before a locker looks again for holders that are ending.
 const ENDING_PAUSES: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(512));
+/// Between transfers that another strong locker is in the way of, and for how long they are repeated: well beyond all those pauses.
+const TRANSFER_PAUSE: Duration = Duration::from_millis(10);
+const TRANSFER_TIME_MAX: Duration = ENDING_PAUSES.1.saturating_mul(8);
 
 #[derive(Default)]
 pub(crate) struct FastPath {
@@ -174,10 +177,21 @@ impl Closing<'_> {
     }
 
     /// Closes it before, and has the conflicting locks brought to the shard.
-    pub(super) async fn transfer(&self) -> Result<()> {
-        self.send(false).await.map(drop)
+    ///
+    /// The shard refuses them while another locker has a strong lock that it is about to give back. Were this one to queue then, the
+    /// two would pass that lock to and fro, and neither would ever be seen to wait for the holders.
+    pub(super) async fn transfer(&self, deadline: Option<Instant>) -> Result<()> {
+        let latest = Instant::now() + TRANSFER_TIME_MAX;
+        let deadline = deadline.map_or(latest, |deadline| deadline.min(latest));
+        // Binaries below that version do not tell what was refused.
+        let is_told = self.client.cluster_version() >= ClusterVersion::NODE_LEASES;
+        while !self.send(false).await? && is_told && Instant::now() < deadline {
+            sleep(TRANSFER_PAUSE).await;
+        }
+        Ok(())
     }
 
+    /// Answers whether no node has a conflicting lock, other than those that it has now brought to the shard.
     async fn send(&self, is_granted: bool) -> Result<bool> {
         let close = kv::CloseFastPath { locks: self.locks.clone(), node: self.client.node(), is_granted };
         let others = self.client.broadcast(request::Body::CloseFastPath(close.clone()));
@@ -206,19 +220,19 @@ impl Client {
         kv::Response { body: Some(body), ..kv::Response::default() }
     }
 
-    /// Answers the conflicting locks.
+    /// Answers the conflicting locks that it has not brought to the shard.
     async fn close_fast_path(&self, close: &kv::CloseFastPath) -> Result<Vec<kv::HeldLock>> {
         let found = self.close_for(&close.locks, close.node != self.node());
         if close.is_granted {
             return Ok(found);
         }
         let request = kv::LockObjects { locks: found.clone(), wait: WaitPolicy::Skip.into(), ..Default::default() };
-        self.lock_objects(TxnId::default(), request, |_| 0).await?;
+        let tenures = self.lock_objects(TxnId::default(), request, |_| 0).await?;
         // The release of one that has ended meanwhile may have come before its lock.
         for lock in found.iter().filter(|lock| !self.inner.fast_path.has(TxnId(lock.txn))) {
             self.release(TxnId(lock.txn), &lock.key).await?;
         }
-        Ok(found)
+        Ok(found.into_iter().zip(tenures).filter(|(_, tenure)| tenure.is_none()).map(|(lock, _)| lock).collect())
     }
 
     /// Closes the path for the locks of one transaction. One that runs here reopens it by itself.

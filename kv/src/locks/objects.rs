@@ -10,7 +10,7 @@ use proto::{
     ClusterVersion, HeldMode, LockedObject, NodeId, ObjectModes, TxnId,
     kv::{self, WaitPolicy, request, response},
 };
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::fast_path::Closing;
 use crate::{Attempts, Client, Error, Prefetch, Result, Txn, client::Routed};
@@ -18,8 +18,6 @@ use crate::{Attempts, Client, Error, Prefetch, Result, Txn, client::Routed};
 /// How often a strong lock is given back because fast-path locks were not in the shard's table. That takes a lost leader, or another
 /// strong locker at the same moment.
 const ROUNDS_MAX: u32 = 1000;
-/// The longest pause between such rounds. It is random, so that two lockers do not keep meeting.
-const ROUND_PAUSE_MAX: Duration = Duration::from_millis(20);
 /// Locks of one request.
 const LOCKS_MAX: usize = 4096;
 
@@ -152,7 +150,7 @@ impl Txn {
         self.locks.objects.has_closed = true;
         let closing = Closing { client: &client, locks: strong };
         if client.cluster_version() < ClusterVersion::NODE_LEASES {
-            closing.transfer().await?;
+            closing.transfer(None).await?;
             return self.request_objects(wanted, wait, timeout_ms).await;
         }
         let mark = self.locks.objects.mark();
@@ -173,10 +171,7 @@ impl Txn {
             if wait != WaitPolicy::Block {
                 break;
             }
-            if round > 0 {
-                sleep(ROUND_PAUSE_MAX.mul_f64(rand::random())).await;
-            }
-            closing.transfer().await?;
+            closing.transfer((timeout_ms > 0).then(|| began + Duration::from_millis(timeout_ms.into()))).await?;
         }
         Err(Error::LockNotAvailable { key })
     }
@@ -200,10 +195,7 @@ impl Txn {
         };
         let tenures = client.lock_objects(id, request, note).await?;
         if client.cluster_version() >= ClusterVersion::NODE_LEASES {
-            self.locks.objects.log[mark..]
-                .iter_mut()
-                .zip(tenures)
-                .for_each(|(taken, tenure)| taken.tenure = Some(tenure));
+            self.locks.objects.log[mark..].iter_mut().zip(tenures).for_each(|(taken, tenure)| taken.tenure = tenure);
         }
         Ok(())
     }
@@ -267,14 +259,14 @@ impl Txn {
 }
 
 impl Client {
-    /// Sends a request to the shards of its keys, and answers the tenures of its locks. `note` hears of each node before it is asked,
-    /// and numbers the request.
+    /// Sends a request to the shards of its keys, and answers the tenures of its locks; `None` for a refused transfer. `note` hears of
+    /// each node before it is asked, and numbers the request.
     pub(super) async fn lock_objects(
         &self,
         txn: TxnId,
         mut request: kv::LockObjects,
         mut note: impl FnMut(NodeId) -> u64,
-    ) -> Result<Vec<u64>> {
+    ) -> Result<Vec<Option<u64>>> {
         let (locks, mut attempts) = (std::mem::take(&mut request.locks), Attempts::default());
         let (mut left, mut tenures) = (&locks[..], Vec::with_capacity(locks.len()));
         while let Some(first) = left.first() {
@@ -284,7 +276,10 @@ impl Client {
             match self.send(&route, txn, request::Body::LockObjects(part)).await? {
                 Routed::Done(answer) => {
                     if let response::Body::Lock(kv::LockResult { rows, tenure }) = answer {
-                        tenures.extend(rows.into_iter().map(|row| if row.tenure == 0 { tenure } else { row.tenure }));
+                        let of = |row: kv::LockedRow| {
+                            row.locked.then_some(if row.tenure == 0 { tenure } else { row.tenure })
+                        };
+                        tenures.extend(rows.into_iter().map(of));
                     }
                     left = &left[count..];
                 }

@@ -147,6 +147,44 @@ fn ddl_waits_for_readers_of_other_nodes_and_they_for_it() {
 }
 
 #[test]
+fn two_upgrades_of_fast_path_locks_deadlock() {
+    let process = Process::start();
+    let [mut writer, mut reader, mut watcher] = [(); 3].map(|()| Raw::session(process.sql));
+    done(&writer.query("create table t (id int)"));
+    done(&writer.query("begin; insert into t values (1)"));
+    done(&reader.query("begin; table t"));
+    reader.send(&message(b'Q', &text("lock t")));
+    eventually("it waits", || ask(&mut watcher, "select count(*) from pg_locks where not granted") == "1");
+    writer.send(&message(b'Q', &text("lock t")));
+    assert_eq!(deadlocked([&mut writer, &mut reader]), 1);
+}
+
+#[test]
+fn strong_lockers_that_come_together_are_seen_to_wait_for_a_fast_path_lock() {
+    let cluster = Cluster::start(3);
+    let [mut reader, mut one, mut other] = [0, 1, 2].map(|at| Raw::session(cluster.nodes[at].sql));
+    done(&reader.query("create table held ()"));
+    // A new table each time, whose fast path nobody has closed.
+    for round in 0..12 {
+        done(&reader.query(&format!("create table t{round} ()")));
+        done(&reader.query(&format!("begin; table t{round}")));
+        done(&one.query("begin; lock held"));
+        other.send(&message(b'Q', &text(&format!("begin; lock t{round}; commit"))));
+        one.send(&message(b'Q', &text(&format!("lock t{round}; commit"))));
+        reader.send(&message(b'Q', &text("table held; commit")));
+        assert!(deadlocked([&mut reader, &mut one, &mut other]) >= 1);
+    }
+}
+
+/// Awaits an answer in each session and ends its transaction. Answers how many have met a deadlock.
+fn deadlocked<const N: usize>(mut sessions: [&mut Raw; N]) -> usize {
+    let answers = sessions.each_mut().map(|session| session.until_ready());
+    sessions.into_iter().for_each(|session| done(&session.query("rollback")));
+    let failed = answers.iter().filter(|answers| answers.iter().any(|answer| answer.tag == b'E'));
+    failed.inspect(|answers| assert_eq!(state(answers), "40P01")).count()
+}
+
+#[test]
 fn sessions_that_create_the_same_objects_all_succeed() {
     let cluster = Cluster::start(3);
     let create = "do $$ begin create schema if not exists s; create table if not exists s.t (id serial primary key); \

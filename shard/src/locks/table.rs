@@ -49,6 +49,18 @@ impl LockTable {
         self.state.lock().request(txn, key, mode, may_wait)
     }
 
+    /// Takes the copy of a fast-path lock. Its transaction holds that already, so it goes ahead of all who wait. Answers false if a
+    /// holder is in the way.
+    pub(crate) fn add_transferred(&self, txn: TxnId, key: &Bytes, mode: Mode) -> bool {
+        let state = &mut *self.state.lock();
+        let entry = state.keys.entry(key.clone()).or_default();
+        let is_free = entry.holders.iter().all(|other| !other.conflicts(txn, mode));
+        if is_free && entry.add(txn, mode, state.tenure) {
+            state.held.entry(txn).or_default().push(key.clone());
+        }
+        is_free
+    }
+
     /// Takes row locks at once for as long as nothing is in the way, which may be what makes `is_clear` say no of a
     /// key. Answers the tenures of the keys that are done.
     pub(crate) fn grant_rows(
