@@ -145,26 +145,37 @@ impl Client {
         })
     }
 
-    /// COMMIT PREPARED and ROLLBACK PREPARED. Nobody else may end the transaction meanwhile.
+    /// COMMIT PREPARED. Nobody else may end the transaction meanwhile.
+    ///
+    /// With `held`, it commits only at a timestamp that was drawn while that transaction had locked that key. Otherwise it stays
+    /// prepared, and this fails with [`Error::LockLost`].
     #[boxed::future]
-    pub async fn end_prepared(&self, prepared: &PreparedTxn, commit: bool) -> Result<()> {
+    pub async fn commit_prepared(&self, prepared: &PreparedTxn, held: Option<(TxnId, &Bytes)>) -> Result<()> {
+        let commit_ts = self.decide_prepared(prepared, held).await?;
+        self.resolve_prepared(prepared, Some(commit_ts)).await;
+        Ok(())
+    }
+
+    /// ROLLBACK PREPARED. Nobody else may end the transaction meanwhile.
+    #[boxed::future]
+    pub async fn roll_back_prepared(&self, prepared: &PreparedTxn) -> Result<()> {
+        let unknown = || Error::CommitUnknown { reason: "no answer to the decision to roll back".to_owned() };
+        let outcome = record_abort(self, TxnId(prepared.txn), &prepared.primary, prepared.spans.clone()).await;
+        self.resolve_prepared(prepared, outcome.ok_or_else(unknown)?).await;
+        Ok(())
+    }
+
+    async fn resolve_prepared(&self, prepared: &PreparedTxn, outcome: Option<Timestamp>) {
         let (id, primary, spans) = (TxnId(prepared.txn), &prepared.primary, &prepared.spans);
-        let outcome = if commit {
-            Some(self.commit_prepared(prepared).await?)
-        } else {
-            let unknown = || Error::CommitUnknown { reason: "no answer to the decision to roll back".to_owned() };
-            record_abort(self, id, primary, spans.clone()).await.ok_or_else(unknown)?
-        };
         let (client, primary, spans) = (self.clone(), primary.clone(), spans.clone());
         // To its end, also if whoever waits for it goes away.
         let resolving = tokio::spawn(async move { resolve_spans(&client, id, outcome, spans, &primary).await });
         if let Err(error) = resolving.await {
             tracing::warn!(txn = %id, %error, "a prepared transaction is left for whoever meets it");
         }
-        Ok(())
     }
 
-    async fn commit_prepared(&self, prepared: &PreparedTxn) -> Result<Timestamp> {
+    async fn decide_prepared(&self, prepared: &PreparedTxn, held: Option<(TxnId, &Bytes)>) -> Result<Timestamp> {
         for _ in 0..DECIDE_ATTEMPTS_MAX {
             let decide = kv::Decide {
                 primary: prepared.primary.clone(),
@@ -173,6 +184,11 @@ impl Client {
                 intent_spans: prepared.spans.clone(),
                 ..kv::Decide::default()
             };
+            if let Some((holder, key)) = held
+                && !self.holds(holder, std::slice::from_ref(key), kv::LockMode::Update).await?
+            {
+                return Err(Error::LockLost);
+            }
             let deciding =
                 self.send_to_key(&prepared.primary, TxnId(prepared.txn), request::Body::Decide(decide)).await;
             let response::Body::TxnStatus(status) = deciding.map_err(unknown_outcome)? else {

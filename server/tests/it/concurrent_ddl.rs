@@ -185,6 +185,22 @@ fn deadlocked<const N: usize>(mut sessions: [&mut Raw; N]) -> usize {
 }
 
 #[test]
+fn writers_that_wait_for_a_prepared_replacement_write_the_new_table() {
+    let cluster = Cluster::start(3);
+    let mut changer = Raw::session(cluster.nodes[0].sql);
+    let mut writers = [0, 1, 2].map(|at| Raw::session(cluster.nodes[at].sql));
+    done(&changer.query("create table t (n int)"));
+    for _ in 0..5 {
+        done(&changer.query("begin; drop table t; create table t (n real); prepare transaction 'swap'"));
+        writers.iter_mut().for_each(|writer| writer.send(&message(b'Q', &text("insert into t values (1)"))));
+        eventually("they wait", || ask(&mut changer, "select count(*) from pg_locks where not granted") == "3");
+        done(&changer.query("commit prepared 'swap'"));
+        writers.iter_mut().for_each(|writer| done(&writer.until_ready()));
+        assert_eq!(ask(&mut changer, "select count(*) from t"), "3");
+    }
+}
+
+#[test]
 fn sessions_that_create_the_same_objects_all_succeed() {
     let cluster = Cluster::start(3);
     let create = "do $$ begin create schema if not exists s; create table if not exists s.t (id serial primary key); \

@@ -24,6 +24,7 @@ use crate::{
 
 /// How long a catalog change may stay half done before somebody else closes the gap. Committing takes milliseconds.
 const HALF_DONE: Duration = Duration::from_secs(2);
+const ONE_SNAPSHOT: kv::TxnOptions = kv::TxnOptions { isolation: kv::Isolation::RepeatableRead, read_only: true };
 
 /// Everything that was read at one moment.
 struct Loaded {
@@ -35,8 +36,13 @@ struct Loaded {
     read_at: Timestamp,
     /// When it was read, to notice a change that stays half done.
     at: Instant,
+    /// What [`read_noted`] has found.
+    noted: Stored,
     databases: Databases,
 }
+
+/// Keys of descriptors, with their values.
+type Stored = Vec<(Bytes, Option<Bytes>)>;
 
 /// Catalog snapshots, shared by all sessions.
 pub struct Cache {
@@ -256,6 +262,7 @@ impl Cache {
                 row,
                 read_at: at,
                 at: Instant::now(),
+                noted: Stored::new(),
                 databases,
             }));
         }
@@ -287,6 +294,14 @@ impl Cache {
         if decode_version(row.as_deref()) != loaded.row {
             return Ok(true);
         }
+        if !loaded.noted.is_empty() {
+            let mut txn = self.client.begin(ONE_SNAPSHOT);
+            let noted = read_noted(&mut txn, loaded.row, loaded.version).await?;
+            txn.rollback().await;
+            if noted != loaded.noted {
+                return Ok(true);
+            }
+        }
         Ok(loaded.at.elapsed() > HALF_DONE && self.close_gap(loaded.version, WaitPolicy::Nowait).await)
     }
 
@@ -315,13 +330,14 @@ impl Cache {
 /// Reads the catalog at one snapshot: what has changed since it was read last, or everything.
 async fn load(client: &kv::Client, known: Option<&Loaded>) -> SqlResult<Loaded> {
     let announced = client.catalog_version().0;
-    let options = kv::TxnOptions { isolation: kv::Isolation::RepeatableRead, read_only: true };
-    let mut txn = client.begin(options);
+    let mut txn = client.begin(ONE_SNAPSHOT);
     let row = txn.get(&[keys::version_key()]).await?.swap_remove(0);
     let row = decode_version(row.as_deref());
     let (version, stable) = (announced.max(row), row >= announced);
+    let noted = if stable { Stored::new() } else { read_noted(&mut txn, row, version).await? };
+    let last_note = if noted.is_empty() { row } else { version };
     let changed = match known {
-        Some(known) => read_changed(&mut txn, known, row, (version, stable)).await?,
+        Some(known) => read_changed(&mut txn, known, (row, last_note), (version, stable)).await?,
         None => None,
     };
     let databases = match changed {
@@ -330,17 +346,29 @@ async fn load(client: &kv::Client, known: Option<&Loaded>) -> SqlResult<Loaded> 
     };
     let read_at = txn.snapshot().await?;
     txn.rollback().await;
-    Ok(Loaded { version, stable, row, read_at, at: Instant::now(), databases })
+    Ok(Loaded { version, stable, row, read_at, at: Instant::now(), noted, databases })
+}
+
+/// The descriptors that notes beyond the version row name. Only [COMMIT PREPARED](crate::prepared_catalog) leaves such a note, and
+/// these descriptors then change before the row does.
+async fn read_noted(txn: &mut kv::Txn, row: u64, version: u64) -> SqlResult<Stored> {
+    let Some(ids) = changed::between(txn, row, version).await? else {
+        let (start, end) = keys::descriptor_span();
+        return Ok(txn.scan_all(start, end).await?.into_iter().map(|(key, value)| (key, Some(value))).collect());
+    };
+    let keys: Vec<Bytes> = ids.into_iter().map(|(owner, oid)| keys::descriptor_key(owner, oid)).collect();
+    let stored = if keys.is_empty() { Vec::new() } else { txn.get(&keys).await? };
+    Ok(keys.into_iter().zip(stored).collect())
 }
 
 /// Known catalogs with what has changed since; `None` if everything has to be read.
 async fn read_changed(
     txn: &mut kv::Txn,
     known: &Loaded,
-    row: u64,
+    (row, last_note): (u64, u64),
     (version, stable): (u64, bool),
 ) -> SqlResult<Option<Databases>> {
-    let Some(changed) = changed::between(txn, known.row, row).await? else { return Ok(None) };
+    let Some(changed) = changed::between(txn, known.row, last_note).await? else { return Ok(None) };
     let ids: Vec<Id> = changed.into_iter().collect();
     let keys: Vec<Bytes> = ids.iter().map(|(owner, oid)| keys::descriptor_key(*owner, *oid)).collect();
     let stored = if keys.is_empty() { Vec::new() } else { txn.get(&keys).await? };

@@ -1,7 +1,7 @@
 //! Which descriptors a change of the catalog has touched, so that everybody reads these again and no others.
 //!
 //! A transaction that changes the catalog leaves a note with the version that it makes. Notes lie in a ring: a version
-//! that is too far behind reads the whole catalog. Versions without a note were never committed.
+//! that is too far behind reads the whole catalog. Versions without a note have changed nothing.
 
 use std::{collections::BTreeSet, sync::Arc};
 

@@ -8,8 +8,13 @@
 //!   them: the same objects, names that it has given, objects that it needs or has dropped ([`CatalogChange::clashes`]).
 //! * Writers hear of a changed table only once its descriptor is committed under a new version. So a transaction that has changed a
 //!   table which others may be writing cannot be prepared; new and dropped ones do no harm.
-//! * COMMIT PREPARED makes a new version of the catalog, alone as any change. What the version changes is noted first: should the
-//!   process die in between, whoever closes the gap in the versions has everybody read these descriptors again.
+//!
+//! # Why nobody uses the old descriptors after the commit
+//! COMMIT PREPARED makes a new version of the catalog, alone as any change. But it cannot write the version row at its commit point, and
+//! its locks on relations end there.
+//! * It first notes what it changes, and then announces a later version. Until the row has that, each statement reads the noted descriptors.
+//! * It still has the row's lock after it has drawn its commit timestamp. So whoever else moves the row does that later, and its readers
+//!   find the new descriptors or keep the transaction from committing at that timestamp.
 
 use std::collections::BTreeSet;
 
@@ -22,8 +27,6 @@ use types::Oid;
 
 use crate::{home_of, sequence::lock_position};
 
-/// Versions of the catalog that one commit tries.
-const VERSIONS_MAX: usize = 5;
 /// OIDs below are the system's, but for the first schema.
 const FIRST_NEEDED: u32 = crate::PUBLIC_SCHEMA.0;
 
@@ -91,38 +94,23 @@ impl CatalogChange {
     /// Commits the transaction, with a version of the catalog for it.
     #[boxed::future]
     pub async fn commit(&self, client: &kv::Client, txn: &PreparedTxn) -> SqlResult<()> {
-        let alone = self.begin_version(client).await?;
-        client.end_prepared(txn, true).await?;
-        let mut outcome = alone.commit().await.map_err(SqlError::from);
-        // Its lock was lost, so a later version may have been read without these descriptors.
-        for _ in 1..VERSIONS_MAX {
-            if outcome.is_ok() {
-                break;
-            }
-            outcome = async { Ok(self.begin_version(client).await?.commit().await?) }.await;
-        }
-        outcome.map(drop).map_err(|error| {
-            let message =
-                format!("the transaction is committed, but not every node may know of its changes yet: {error}");
-            SqlError::new(SqlState::StatementCompletionUnknown, message)
-        })
-    }
-
-    /// Announces and notes a version of the catalog. Answers the transaction that commits it.
-    async fn begin_version(&self, client: &kv::Client) -> SqlResult<kv::Txn> {
-        let mut alone = client.begin(kv::TxnOptions::default());
-        lock_position(&mut alone, &crate::version_key()).await?;
-        let version = client.meta().bump_catalog().await?;
-        // Before anything is committed, since this node may fail in between.
-        client.announce_catalog(kv::any_change(version)).await;
+        let (mut alone, version_key) = (client.begin(kv::TxnOptions::default()), crate::version_key());
+        lock_position(&mut alone, &version_key).await?;
         let ids: Vec<(Oid, Oid)> = self.written.iter().map(|(home, oid)| (Oid(*home), Oid(*oid))).collect();
-        let (key, note) = crate::note_on(version.0, ids);
+        let (key, note) = crate::note_on(client.meta().bump_catalog().await?.0, ids);
         let mut noting = client.begin(kv::TxnOptions::default());
         lock_position(&mut noting, &key).await?;
         noting.put(key, note);
         noting.commit().await?;
-        alone.put(crate::version_key(), crate::encode_version(version.0));
-        Ok(alone)
+        // A node may have read the catalog for the note's version before the note was there.
+        let version = client.meta().bump_catalog().await?;
+        client.announce_catalog(kv::any_change(version)).await;
+        client.commit_prepared(txn, Some((alone.id(), &version_key))).await?;
+        alone.put(version_key, crate::encode_version(version.0));
+        if let Err(error) = alone.commit().await {
+            tracing::debug!(%error, "the version of a prepared transaction is left for whoever closes the gap");
+        }
+        Ok(())
     }
 }
 

@@ -128,7 +128,8 @@ pub async fn end(
     allows(&entry)?;
     match &entry.change {
         Some(change) if commit => change.commit(client, &entry.txn).await?,
-        _ => client.end_prepared(&entry.txn, commit).await?,
+        None if commit => client.commit_prepared(&entry.txn, None).await?,
+        _ => client.roll_back_prepared(&entry.txn).await?,
     }
     txn.delete(key);
     // The transaction has ended, so no error may suggest that it has not.
