@@ -6,6 +6,7 @@ import socket
 import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 
 import grpc
 import pytest
@@ -245,7 +246,9 @@ def test_making_and_closing_a_shard_is_ddl_of_the_caller(tmp_path):
     assert {(line["user"], line["role"]) for line in lines if "sharddb_kv.shard_" in line.get("statement", "")} == {("one", "one")}
 
 
-def test_a_running_call_outlives_cancelled_ones_and_ends_before_its_node():
+@contextmanager
+def waiting_put():
+    """A node with a call that waits for a lock until the block ends, and must then succeed."""
     with cluster(1, listening) as (node,), node.connect() as holder, ThreadPoolExecutor() as pool:
         client = Client(node)
         shard = client.new()
@@ -253,7 +256,13 @@ def test_a_running_call_outlives_cancelled_ones_and_ends_before_its_node():
         holder.execute(f"BEGIN; SELECT FROM sharddb_kv.shard_{shard} FOR UPDATE".encode())
         put = pool.submit(status, client.Put, shard, entry=entry(b"k", b"new"))
         eventually("its wait", lambda: node.value("SELECT count(*) FROM pg_locks WHERE NOT granted"))
+        yield node, client, shard
+        holder.execute("COMMIT")
+        assert put.result() == "OK"
 
+
+def test_a_running_call_outlives_cancelled_ones_and_ends_before_its_node():
+    with waiting_put() as (node, client, shard):
         node.process.send_signal(signal.SIGSTOP)
         request, hasty = messages.GetRequest(shard_id=shard, key=b"k"), client.options | {"timeout": 0.3}
         codes = {call.code() for call in [client.stub.Get.future(request, **hasty) for _ in range(40)]}
@@ -262,8 +271,6 @@ def test_a_running_call_outlives_cancelled_ones_and_ends_before_its_node():
 
         node.process.terminate()
         eventually("a refusal", lambda: status(Client(node).Get, shard, key=b"k") == "UNAVAILABLE")
-        holder.execute("COMMIT")
-        assert put.result() == "OK"
 
 
 def test_a_call_that_crosses_the_goaway_ends_no_other():
@@ -276,13 +283,7 @@ def test_a_call_that_crosses_the_goaway_ends_no_other():
     def frame(kind, flags, stream, payload=b""):
         return len(payload).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + payload
 
-    with cluster(1, listening) as (node,), node.connect() as holder, ThreadPoolExecutor() as pool:
-        client = Client(node)
-        shard = client.new()
-        client.Put(shard, entry=entry(b"k"))
-        holder.execute(f"BEGIN; SELECT FROM sharddb_kv.shard_{shard} FOR UPDATE".encode())
-        put = pool.submit(status, client.Put, shard, entry=entry(b"k", b"new"))
-        eventually("the wait that keeps the node", lambda: node.value("SELECT count(*) FROM pg_locks WHERE NOT granted"))
+    with waiting_put() as (node, _, _):
         host, port = address(node).rsplit(":", 1)
         with socket.create_connection((host, int(port)), timeout=60) as raw, raw.makefile("rb") as answers:
 
@@ -310,8 +311,6 @@ def test_a_call_that_crosses_the_goaway_ends_no_other():
             for stream in [1, 3]:
                 raw.sendall(frame(data, end_stream, stream, bytes(5)))
                 read_until((headers, end_headers | end_stream, stream))
-        holder.execute("COMMIT")
-        assert put.result() == "OK"
 
 
 @pytest.mark.skipif(not shutil.which("grpcurl"), reason="grpcurl is not installed")
