@@ -87,7 +87,7 @@ impl Meta {
             call::Body::ClaimVolume(claim) => Box::pin(self.claim_volume(claim)).await.map(Body::Claimed),
             call::Body::Damage(damage) => Ok(self.note_damage(damage).await?.map_or(done(0), Body::Successor)),
             call::Body::PutEvent(job) => Box::pin(self.put_event(job)).await.map(done),
-            call::Body::RenewLease(node) => self.grant_lease(node).map(Body::Lease),
+            call::Body::RenewLease(node) => Box::pin(self.grant_lease(node)).await.map(Body::Lease),
             call::Body::LeaseHolders(silent) => {
                 Ok(Body::LeaseHolders(LeaseHolders { holders: Box::pin(self.lease_holders(silent.holders)).await? }))
             }
@@ -178,7 +178,7 @@ impl Meta {
         let want_leads = self.inner.registry.lock().heartbeat(id, heartbeat, now_ms);
         let join_token = self.advance_upgrade(now_ms).await?;
         let meta_members = self.members();
-        let lease = match self.grant_lease(id) {
+        let lease = match Box::pin(self.grant_lease(id)).await {
             Err(Error::Refused(_)) => None,
             lease => Some(lease?),
         };

@@ -50,9 +50,14 @@ pub(crate) struct Registry {
 }
 
 impl Registry {
-    /// The memory of a leader that begins now.
-    pub(crate) fn new(term: u64, now_ms: u64) -> Self {
-        Self { since_ms: now_ms, detector: Detector::new(term), leases: Leases::new(now_ms), ..Self::default() }
+    fn new(term: u64, now_ms: u64) -> Self {
+        Self { since_ms: now_ms, detector: Detector::new(term), ..Self::default() }
+    }
+
+    /// Forgets all when its member begins to serve, but for the leases of the same term.
+    pub(crate) fn begin(&mut self, term: u64, now_ms: u64) {
+        let leases = std::mem::take(&mut self.leases).for_term(term, now_ms);
+        *self = Self { leases, ..Self::new(term, now_ms) };
     }
 
     fn heard(&mut self, node: u64, now_ms: u64) -> &mut Heard {

@@ -30,7 +30,6 @@ use crate::{
     Error, Meta,
     group::Inner,
     oracle::WINDOW_MS,
-    registry::Registry,
     state::{Counter, State},
 };
 
@@ -136,7 +135,7 @@ impl Meta {
             tokio::time::sleep(Duration::from_millis(ahead_ms)).await;
         }
         inner.oracle.begin(window);
-        *inner.registry.lock() = Registry::new(term, inner.clock.uptime_ms());
+        inner.registry.lock().begin(term, inner.clock.uptime_ms());
         inner.serving.set(Some(term));
     }
 

@@ -1,6 +1,6 @@
 //! A replicated log without consensus: one list of entries, and a leader that the test names.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use kv::BoxFuture;
@@ -21,6 +21,8 @@ pub(crate) struct Log {
     replicas: Mutex<Vec<Arc<Replica>>>,
     /// The voters, if not all replicas.
     pub(crate) voters: Mutex<Option<BTreeSet<u64>>>,
+    /// How much longer than usual an entry takes.
+    pub(crate) delay: Mutex<Duration>,
     /// Runs before the next answer about a lease.
     trap: Mutex<Option<Trap>>,
 }
@@ -99,7 +101,8 @@ impl Replicated for End {
     fn propose(&self, command: Bytes) -> BoxFuture<'_, Result<Bytes, raft::Error>> {
         Box::pin(async move {
             // The leader may change while the entry is on its way.
-            tokio::time::sleep(std::time::Duration::from_millis(2)).await;
+            let delay = *self.log.delay.lock();
+            tokio::time::sleep(Duration::from_millis(2) + delay).await;
             let (_, leader) = *self.log.leader.lock();
             if leader != self.replica.node {
                 return Err(raft::Error::NotLeader { leader: Some(leader).filter(|node| *node != 0) });

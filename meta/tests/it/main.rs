@@ -4,6 +4,7 @@ mod deadlocks;
 mod driving;
 mod failover;
 mod large;
+mod leases;
 mod log;
 mod member;
 mod placement;
