@@ -447,10 +447,11 @@ impl SessionState {
             None if self.is_current(&self.environment.snapshot) => {
                 return Ok(self.environment.snapshot.clone());
             }
-            None => match Box::pin(self.kept_catalog()).await? {
-                Some(kept) => kept,
-                None => self.committed_catalog().await?,
-            },
+            None => {
+                // Taken first: one that is taken after the comparison may have a change that the transaction's snapshot lacks.
+                let newest = self.committed_catalog().await?;
+                Box::pin(self.kept_catalog()).await?.unwrap_or(newest)
+            }
         };
         self.host.snapshot.store(snapshot.clone());
         Ok(snapshot)
