@@ -3,6 +3,7 @@
 //! # Invariants
 //! * A successor that takes over exported locks finds them as they were when their leader last served. A leader that has exported
 //!   its locks serves on only after it has committed an entry, which voids the export.
+//! * Locks are exported only in a term in which they were served.
 //! * While a split leaves its new shards to any node, no lock is granted in them.
 //! * Neither shard of a merge is handed over while its commit is in flight: the export would have the locks of the old span.
 
@@ -74,15 +75,22 @@ impl Handover {
         let _suspended = replica.read_leases.suspend(replica, at).await.inspect_err(|failure| {
             tracing::debug!(shard = %replica.shared.shard, ?failure, "the lead is handed over with read leases out");
         });
+        if replica.serving_term()? != at.term {
+            return Err(replica.not_leader());
+        }
         let payload = || {
-            this.exported_in.store(replica.group.term(), Ordering::SeqCst);
+            // In a later term its locks may be left over from before another leader.
+            if replica.group.term() != at.term {
+                return Bytes::new();
+            }
+            this.exported_in.store(at.term, Ordering::SeqCst);
             export().payload
         };
         replica.group.transfer_with_payload(to, payload).await.map_err(|error| replica.refused(&error))
     }
 
-    /// Has a leader serve on whose handover has failed.
-    async fn resume(replica: Arc<Replica>) {
+    /// Has a leader serve on whose handover has failed. One that has paused within its term needs this again when it goes on.
+    pub(crate) async fn resume(replica: Arc<Replica>) {
         let _attempt = replica.handover.attempt.lock().await;
         let term = replica.handover.exported_in.load(Ordering::SeqCst);
         while replica.group.term() == term && replica.has_begun() {

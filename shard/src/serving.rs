@@ -20,7 +20,10 @@ use parking_lot::Mutex;
 use proto::{Epoch, ShardId, Timestamp, TxnId, kv};
 use tokio::time::Instant;
 
-use crate::replica::{Failure, Replica};
+use crate::{
+    handover::Handover,
+    replica::{Failure, Replica},
+};
 
 /// First pause before a new leader asks again for what it needs to begin: its lease, a timestamp. Doubles.
 const TAKEOVER_PAUSE: Duration = Duration::from_millis(5);
@@ -211,6 +214,9 @@ async fn take_over(replica: &Arc<Replica>, term: u64) {
         tokio::time::sleep(TAKEOVER_PAUSE).await;
     };
     replica.begin(term, floor);
+    if replica.handover.has_exported_in(term) {
+        tokio::spawn(Handover::resume(Arc::clone(replica)));
+    }
 }
 
 /// What the client is told when a proposal was not carried out, or when nobody knows.
