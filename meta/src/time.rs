@@ -98,12 +98,14 @@ impl Readings {
 }
 
 impl Meta {
-    /// Reckons the cluster's time anew. Only for the leader.
+    /// Reckons the cluster's time anew. Only the leader does.
     pub(crate) fn agree_on_time(&self) {
-        let (time, own) = (&self.inner.time, self.leader());
+        let (time, leadership) = (&self.inner.time, *self.inner.group.leadership().borrow());
+        // One that was deposed would take itself for another member, and count its own clock twice.
+        let Some(own) = leadership.leader.filter(|_| leadership.ready) else { return };
         // Older binaries do not tell their clocks.
         let is_told = self.inner.shared.read(State::cluster_version) >= ClusterVersion::CLUSTER_TIME;
-        let others: Vec<u64> = self.members().into_iter().filter(|member| is_told && Some(*member) != own).collect();
+        let others: Vec<u64> = self.members().into_iter().filter(|member| is_told && *member != own).collect();
         let (registry, now_ms) = (self.inner.registry.lock(), time.clock.uptime_ms());
         let read = others.iter().filter_map(|member| registry.clocks.base(*member, now_ms));
         time.agree(read.chain([time.base_of(time.clock.now_ms())]).collect(), others.len() + 1);
