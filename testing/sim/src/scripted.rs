@@ -2,7 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use proto::NodeId;
+use meta::{Clock, oracle::WINDOW_MS};
+use proto::{NodeId, meta::CLOCK_TOLERANCE_MS};
 use tokio::time::sleep;
 
 use crate::Cluster;
@@ -48,6 +49,12 @@ impl Cluster {
             Mishap::Leap(ms) => self.machine(node).clocks.jump(-ms),
         }
         self.until("the node has started", || self.machine(node).layers().is_some()).await;
+    }
+
+    /// What no timestamp may exceed: the time of the fastest clock, and the window that a new leader may have to skip.
+    pub fn timestamp_bound_ms(&self) -> u64 {
+        let fastest = self.ids().into_iter().map(|id| self.machine(id).clocks.now_ms()).max();
+        fastest.expect("a cluster has nodes") + WINDOW_MS + CLOCK_TOLERANCE_MS
     }
 
     /// Has one node lead every shard, and another one the meta group.

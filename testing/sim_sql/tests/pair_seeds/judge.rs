@@ -1,8 +1,8 @@
 //! Whether a play with a fault has come out as one without may, or as if a transaction that has to be retried had not been there.
 
 use crate::{
-    operations::Pair,
-    play::{Ending, Played, Stage, Transcript},
+    operations::{Pair, Step},
+    play::{Ending, Played, SETVAL, Stage, Transcript},
 };
 
 /// The plays of a pair without a fault.
@@ -12,6 +12,15 @@ pub(crate) struct Reference {
     only_first: Played,
     only_second: Played,
     neither: Played,
+    /// A sequence keeps what an aborted transaction has done to it. So these are plays in which one that sets it rolls back, and for
+    /// each of the two whether it commits.
+    rolled_back: Vec<(Played, [bool; 2])>,
+}
+
+/// The transaction with ROLLBACK for its end, if it sets the sequence.
+fn rolled_back(steps: &[Step]) -> Option<Vec<Step>> {
+    let setting = steps.iter().position(|step| step.iter().any(|text| text == SETVAL))?;
+    Some([&steps[..=setting], &[vec!["ROLLBACK".to_owned()]]].concat())
 }
 
 impl Reference {
@@ -23,7 +32,21 @@ impl Reference {
             both.push(play((first, second), boundary).await);
         }
         let (only_first, only_second) = (play((first, &[]), 0).await, play((&[], second), 0).await);
-        Self { both, only_first, only_second, neither: play((&[], &[]), 0).await }
+        let neither = play((&[], &[]), 0).await;
+        let (undone, mut plays) = ((rolled_back(first), rolled_back(second)), Vec::new());
+        if let Some(first) = &undone.0 {
+            for boundary in [0, first.len()] {
+                plays.push((play((first, second), boundary).await, [false, true]));
+            }
+            plays.push((play((first, &[]), 0).await, [false, false]));
+        }
+        if let Some(second) = &undone.1 {
+            for boundary in [0, first.len()] {
+                plays.push((play((first, second), boundary).await, [true, false]));
+            }
+            plays.push((play((&[], second), 0).await, [false, false]));
+        }
+        Self { both, only_first, only_second, neither, rolled_back: plays }
     }
 
     /// Whether the order matters, or one waits for the other.
@@ -52,16 +75,15 @@ impl Reference {
         let is_allowed = both.iter().any(|known| allows(known, true, true))
             || allows(&self.only_first, true, false)
             || allows(&self.only_second, false, true)
-            || allows(&self.neither, false, false);
+            || allows(&self.neither, false, false)
+            || self.rolled_back.iter().any(|(known, counts)| allows(known, counts[0], counts[1]));
         is_allowed.then_some(()).ok_or("no order gives this")
     }
 }
 
 impl Transcript {
     fn may_be(&self, known: &Self) -> bool {
-        // A sequence keeps what an aborted transaction has done to it.
-        let may_count = self.ending == Ending::Unknown || (self.ending == Ending::Retry && self.has_set_sequence);
-        self == known || (may_count && known.answers.starts_with(&self.answers))
+        self == known || (self.ending == Ending::Unknown && known.answers.starts_with(&self.answers))
     }
 
     fn may_have_vanished(&self) -> bool {

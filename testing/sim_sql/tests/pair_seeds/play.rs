@@ -26,12 +26,10 @@ const BLOCKED_AFTER_FAULT: Duration = Duration::from_secs(8);
 /// The fault lasts for so long after the first transaction has gone on.
 const OVERLAP: Duration = Duration::from_millis(200);
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
-/// How far timestamps may move beyond the time that passes in a play.
-const TIME_GAIN_MAX: Duration = Duration::from_secs(10);
 
 /// The functions block a thread, and there is only one. So the store is called as they call it.
 const NEXTVAL: &str = "SELECT nextval('numbers') >= 1000";
-const SETVAL: &str = "SELECT setval('numbers', 1000)";
+pub(crate) const SETVAL: &str = "SELECT setval('numbers', 1000)";
 const SET_TO: i64 = 1000;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -49,7 +47,6 @@ pub(crate) enum Ending {
 pub(crate) struct Transcript {
     pub(crate) answers: Vec<String>,
     pub(crate) ending: Ending,
-    pub(crate) has_set_sequence: bool,
 }
 
 #[derive(Debug)]
@@ -97,7 +94,6 @@ impl Client {
             if self.told.ending != Ending::Committed {
                 return;
             }
-            self.told.has_set_sequence |= text == SETVAL;
             match self.send(text).await {
                 Ok(rows) => {
                     let misses_rows = text == COUNT_PADDING
@@ -270,9 +266,10 @@ impl Stage {
         client.close().await;
     }
 
-    async fn time(&self) -> Duration {
+    /// While every clock is set right. They drift apart, and a leap of one may leave the fastest in the middle.
+    async fn check_time(&self) {
         let now = insist("a timestamp", async || Ok(self.process(LEADER).client.timestamp().await?)).await;
-        Duration::from_millis(now.millis())
+        assert!(now.millis() <= self.cluster.timestamp_bound_ms(), "one clock has moved the cluster's time");
     }
 
     pub(crate) async fn play(
@@ -284,7 +281,7 @@ impl Stage {
     ) -> Played {
         self.cluster.note(format_args!("PLAY {fault:?} before step {boundary}"));
         let rows = Box::pin(self.prepare(pair.path, fault)).await;
-        let (time, begun) = (self.time().await, Instant::now());
+        self.check_time().await;
         let (mut first, mut second) = (self.connect(SESSION).await, self.connect(Fault::bystander(fault)).await);
         Box::pin(first.run(&steps[..boundary])).await;
         if let Some(fault) = fault {
@@ -317,7 +314,7 @@ impl Stage {
         for node in [LEADER, ORACLE] {
             assert_eq!(self.section(node, "state").await, state, "node {node} sees what the others do");
         }
-        assert!(self.time().await < time + begun.elapsed() + TIME_GAIN_MAX, "one clock has moved the cluster's time");
+        self.check_time().await;
         Played { first, second, is_second_early, state }
     }
 }
