@@ -1,5 +1,7 @@
 //! What a transaction's writes rest on must still hold when it commits: its locks, and for SERIALIZABLE what it has read.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use proto::{
     ClusterVersion, LOCKED_ELSEWHERE, TableMode, Timestamp, TxnId,
@@ -14,7 +16,11 @@ use crate::{
     mvcc,
     read::inner_span,
     replica::{Failure, Replica, read_failure},
+    serving::At,
 };
+
+/// The first and the last pause of a write whose table is locked; two seconds in all.
+const RELEASE_PAUSES: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(1024));
 
 /// A key whose lock is checked.
 pub(crate) struct Checked<'a> {
@@ -78,6 +84,28 @@ impl Repairs {
 }
 
 impl Replica {
+    /// Gives whoever has locked a table time to release it here, for writes that have no lock at this shard. Their transaction has waited
+    /// for the lock on the relation, which another shard may have released first. Latches are taken afterwards: the holder may be reading.
+    pub(crate) async fn await_tables(&self, at: At, txn: TxnId, writes: &[kv::Write]) -> Result<(), Failure> {
+        let (locks, mut last) = (&self.shared.locks, None);
+        let is_kept_out = |key: &Bytes| {
+            locks.is_table_locked_against(txn, key, LockMode::NoKeyUpdate)
+                && !locks.holds(txn, table_part(key), TableMode::Frozen)
+        };
+        let mut pause = RELEASE_PAUSES.0;
+        for kv::Write { key, .. } in writes.iter().filter(|write| write.tenure == 0) {
+            if last.replace(table_part(key)) == Some(table_part(key)) {
+                continue;
+            }
+            while pause <= RELEASE_PAUSES.1 && is_kept_out(key) {
+                Box::pin(tokio::time::sleep(pause)).await;
+                pause *= 2;
+                self.check_still(at)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Every lock must have been held since it was granted, unless the transaction has something on the key that outlives leaders.
     /// An unchanged row would not make up for a lost lock: whoever has only locked it meanwhile has left no trace.
     pub(crate) async fn check_locks<'k>(

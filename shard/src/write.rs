@@ -64,6 +64,7 @@ impl Replica {
     ) -> Result<kv::CommitResult, Failure> {
         let at = self.check(header, commit.writes.iter().map(|write| &write.key))?;
         let txn = TxnId(header.txn);
+        self.await_tables(at, txn, &commit.writes).await?;
         let _writing = self.read_leases.exclude(self, at).await?;
         if commit.retried
             && let Some(earlier) = self.earlier_attempt(txn, &commit.writes).await?
@@ -128,6 +129,7 @@ impl Replica {
     ) -> Result<kv::PrepareResult, Failure> {
         let txn = TxnId(header.txn);
         self.admit_writes(&prepare.writes)?;
+        self.await_tables(at, txn, &prepare.writes).await?;
         // Stored locks and read markers change nothing that a reader sees.
         let is_unseen = prepare.writes.is_empty() && prepare.fences.is_empty();
         let _writing = if is_unseen { None } else { Some(self.read_leases.exclude(self, at).await?) };

@@ -25,7 +25,7 @@ use tokio::{runtime::Builder, task::JoinHandle};
 /// The usual run takes every seed that is a multiple of this, which has no factor in common with the numbers of operations and paths.
 const STRIDE: u64 = 101;
 /// Further seeds, which have found a fault.
-const REGRESSIONS: [u64; 2] = [87, 1966];
+const REGRESSIONS: [u64; 3] = [87, 1543, 1966];
 
 struct Enumeration;
 
