@@ -83,6 +83,8 @@ impl Client {
         coordinator: Coordinator,
     ) -> Result<Self> {
         let router = Router::open(meta.as_ref()).await?;
+        let clock = Arc::clone(&meta);
+        let read_leases = ReadLeases::new(Box::new(move || clock.lease_clock()));
         let modulus =
             crate::node_modulus::separating(transport.others().iter().map(|node| node.0).chain([coordinator.node]));
         let resolving = Arc::new(tokio::sync::Semaphore::new(crate::commit::RESOLVING_MAX));
@@ -101,7 +103,7 @@ impl Client {
                 catalog_changes: Default::default(),
                 past: Past::default(),
                 regions: Regions::default(),
-                read_leases: ReadLeases::default(),
+                read_leases,
                 backpressure: Default::default(),
                 tasks: TaskRegistry::default(),
                 unique_ids: UniqueIds::default(),

@@ -52,6 +52,9 @@ pub trait MetaClient: Send + Sync {
     /// For how long the lease has been expired; `None` if there has never been one.
     fn lease_overdue(&self) -> Option<Duration>;
 
+    /// The clock by which the node measures its leases, which counts a suspend; `None` in a process that is no node.
+    fn lease_clock(&self) -> Option<Duration>;
+
     /// Gets a lease, and answers its epoch.
     fn renew_lease(&self) -> BoxFuture<'_, Result<u64>>;
 

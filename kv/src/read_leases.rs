@@ -4,7 +4,7 @@
 //! The read then goes to the near replica, as one of the past does.
 //!
 //! # Invariants
-//! * A lease counts from before it was asked for, and for less than its leader honours it.
+//! * A lease counts from before it was asked for, and for less than its leader honours it, by a clock that counts a suspend.
 //! * A grant counts only if no revocation has come since it was asked for, which may have overtaken it.
 
 use std::{collections::BTreeMap, time::Duration};
@@ -14,7 +14,7 @@ use proto::{
     Epoch, NodeId, ShardId, Timestamp, TxnId,
     kv::{self, READ_LEASE_TIME, request, response},
 };
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
 use crate::{Client, Result, Route, client::Routed};
 
@@ -27,11 +27,16 @@ pub(crate) struct Lease {
     /// The replica to read, and how much of the log it must have applied.
     pub(crate) replica: (NodeId, u64),
     epoch: Epoch,
-    expiry: Instant,
+    expiry: Duration,
 }
 
-#[derive(Default)]
-pub struct ReadLeases(Mutex<State>);
+/// That of the [node's lease](crate::MetaClient::lease_clock).
+type Clock = Box<dyn Fn() -> Option<Duration> + Send + Sync>;
+
+pub struct ReadLeases {
+    state: Mutex<State>,
+    clock: Clock,
+}
 
 #[derive(Default)]
 struct State {
@@ -47,9 +52,17 @@ struct Slot {
 }
 
 impl ReadLeases {
+    pub(crate) fn new(clock: Clock) -> Self {
+        Self { state: Mutex::default(), clock }
+    }
+
     pub(crate) fn of(&self, route: &Route) -> Option<Lease> {
-        let lease = route.has_read_leases.then(|| self.0.lock().slots.get(&route.shard)?.lease)??;
-        (lease.epoch == route.epoch && Instant::now() < lease.expiry).then_some(lease)
+        route.has_read_leases.then(|| self.held(route.shard))?.filter(|lease| lease.epoch == route.epoch)
+    }
+
+    fn held(&self, shard: ShardId) -> Option<Lease> {
+        let lease = self.state.lock().slots.get(&shard)?.lease?;
+        ((self.clock)()? < lease.expiry).then_some(lease)
     }
 
     /// The near replica that may serve a snapshot which is taken already, and the index up to which it must have applied the log.
@@ -59,7 +72,7 @@ impl ReadLeases {
 
     /// Answers a revocation.
     pub fn give_up(&self, shard: ShardId) {
-        self.0.lock().slots.remove(&shard);
+        self.state.lock().slots.remove(&shard);
     }
 
     /// Sends one.
@@ -83,7 +96,7 @@ impl ReadLeases {
     }
 
     fn begin_round(&self, shards: impl Iterator<Item = ShardId>) -> u64 {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         state.round += 1;
         let (mut earlier, since) = (std::mem::take(&mut state.slots), state.round);
         state.slots =
@@ -92,14 +105,14 @@ impl ReadLeases {
     }
 
     fn accept(&self, shard: ShardId, round: u64, lease: Lease) {
-        if let Some(slot) = self.0.lock().slots.get_mut(&shard).filter(|slot| slot.since <= round) {
+        if let Some(slot) = self.state.lock().slots.get_mut(&shard).filter(|slot| slot.since <= round) {
             *slot = Slot { lease: Some(lease), since: round };
         }
     }
 }
 
 async fn acquire(client: Client, route: Route, (holder, replica): (NodeId, NodeId), round: u64) {
-    let expiry = Instant::now() + HELD_TIME;
+    let Some(expiry) = (client.read_leases().clock)().map(|now| now + HELD_TIME) else { return };
     match client.send(&route, TxnId::default(), request::Body::AcquireReadLease(holder.0)).await {
         Ok(Routed::Done(response::Body::HighWater(kv::HighWater { ts: ts @ 1.., index: index @ 1.. }))) => {
             let lease = Lease { high_water: Timestamp(ts), replica: (replica, index), epoch: route.epoch, expiry };
@@ -113,21 +126,36 @@ async fn acquire(client: Client, route: Route, (holder, replica): (NodeId, NodeI
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use super::*;
+
+    const SHARD: ShardId = ShardId(7);
+    const LEASE: Lease =
+        Lease { high_water: Timestamp(1), replica: (NodeId(1), 1), epoch: Epoch(1), expiry: HELD_TIME };
 
     #[test]
     fn a_grant_that_a_revocation_has_overtaken_does_not_count() {
-        let (leases, shard) = (ReadLeases::default(), ShardId(7));
-        let lease =
-            Lease { high_water: Timestamp(1), replica: (NodeId(1), 1), epoch: Epoch(1), expiry: Instant::now() };
+        let leases = ReadLeases::new(Box::new(|| Some(Duration::ZERO)));
         let counts = |round| {
-            leases.accept(shard, round, lease);
-            leases.0.lock().slots.get(&shard).is_some_and(|slot| slot.lease.is_some())
+            leases.accept(SHARD, round, LEASE);
+            leases.held(SHARD).is_some()
         };
-        let first = leases.begin_round([shard].into_iter());
-        leases.give_up(shard);
+        let first = leases.begin_round([SHARD].into_iter());
+        leases.give_up(SHARD);
         assert!(!counts(first));
-        let second = leases.begin_round([shard].into_iter());
+        let second = leases.begin_round([SHARD].into_iter());
         assert!(!counts(first) && counts(second));
+    }
+
+    #[test]
+    fn a_lease_expires_while_the_machine_is_suspended() {
+        let now = Arc::new(Mutex::new(Duration::ZERO));
+        let clock = Arc::clone(&now);
+        let leases = ReadLeases::new(Box::new(move || Some(*clock.lock())));
+        leases.accept(SHARD, leases.begin_round([SHARD].into_iter()), LEASE);
+        assert!(leases.held(SHARD).is_some());
+        *now.lock() = HELD_TIME;
+        assert!(leases.held(SHARD).is_none());
     }
 }

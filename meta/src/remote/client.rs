@@ -50,6 +50,10 @@ impl MetaClient for RemoteMeta {
         self.inner.lease.get()?.epoch()
     }
 
+    fn lease_clock(&self) -> Option<Duration> {
+        Some(Duration::from_nanos(self.inner.lease.get()?.now_ns()))
+    }
+
     fn lease_overdue(&self) -> Option<Duration> {
         self.inner.lease.get()?.overdue()
     }

@@ -48,6 +48,10 @@ impl MetaClient for Through {
         self.0.meta().lease()
     }
 
+    fn lease_clock(&self) -> Option<Duration> {
+        self.0.meta().lease_clock()
+    }
+
     fn lease_overdue(&self) -> Option<Duration> {
         self.0.meta().lease_overdue()
     }
