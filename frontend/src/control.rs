@@ -29,7 +29,7 @@ use crate::{liveness::Liveness, metrics::metrics};
 pub(crate) enum Order {
     /// Nothing.
     GoOn = 0,
-    /// End once no statement runs.
+    /// End between two transactions.
     Drain = 1,
     /// End now; the running statement is cancelled.
     Terminate = 2,
@@ -52,6 +52,8 @@ pub(crate) struct Control {
     work: AtomicU64,
     /// The socket, for the monitor to look at.
     socket: Option<OwnedFd>,
+    /// Whether it serves another listener of this process.
+    is_relayed: bool,
 }
 
 impl Control {
@@ -146,6 +148,8 @@ struct Inner {
     last_pid: i32,
     /// What everybody was told, newcomers included.
     order: Option<Order>,
+    /// Whether all but the relayed connections were told to drain.
+    drains_direct: bool,
 }
 
 impl Registry {
@@ -161,6 +165,7 @@ impl Registry {
         limit: usize,
         secret: i64,
         socket: Option<OwnedFd>,
+        is_relayed: bool,
     ) -> Option<ConnectionSlot> {
         let mut inner = self.inner.lock();
         if inner.connections.len() >= limit {
@@ -175,16 +180,18 @@ impl Registry {
             }
         }
         inner.last_pid = pid;
+        let order = inner.order.unwrap_or(if inner.drains_direct && !is_relayed { Order::Drain } else { Order::GoOn });
         let control = Arc::new(Control {
             pid,
             secret,
-            order: AtomicU8::new(inner.order.unwrap_or(Order::GoOn) as u8),
+            order: AtomicU8::new(order as u8),
             waker: AtomicWaker::new(),
             cancel: OnceLock::new(),
             notices: OnceLock::new(),
             liveness: Mutex::default(),
             work: AtomicU64::new(0),
             socket,
+            is_relayed,
         });
         inner.connections.insert(pid, Arc::clone(&control));
         metrics().connections.add(1);
@@ -235,6 +242,15 @@ impl Registry {
                 liveness.follow(socket);
             }
         }
+    }
+
+    /// Has the clients of the server's own listeners drain, also those that come later.
+    pub(crate) fn drain_direct(&self) {
+        let mut inner = self.inner.lock();
+        inner.drains_direct = true;
+        let connections: Vec<Arc<Control>> = inner.connections.values().cloned().collect();
+        drop(inner);
+        connections.iter().filter(|control| !control.is_relayed).for_each(|control| control.give(Order::Drain));
     }
 
     /// Tells everybody, and whoever comes later.

@@ -14,7 +14,10 @@ use tokio::{
     task::AbortHandle,
     time::timeout,
 };
-use tokio_util::{sync::CancellationToken, task::TaskTracker};
+use tokio_util::{
+    sync::CancellationToken,
+    task::{TaskTracker, task_tracker::TaskTrackerToken},
+};
 
 use crate::{
     auth::{AuthMode, CountingRules, Peer, Relayed, RuleFile},
@@ -50,6 +53,8 @@ const OWNER_SESSIONS: usize = 3;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// Time that a cancelled statement has to end at shutdown.
 const CANCEL_TIME: Duration = Duration::from_secs(5);
+/// Time that the last connections have to read their refusal once the listeners are closed: a few round trips.
+const REFUSAL_TIME: Duration = Duration::from_millis(250);
 
 /// How clients are served.
 #[derive(Clone, Debug)]
@@ -97,6 +102,8 @@ pub(crate) struct Shared {
     max_connections: usize,
     /// The server stops: whoever has no session yet does not get one.
     stopping: CancellationToken,
+    /// Logins and sessions. Unlike connections that are being refused or closed, they need the storage.
+    sessions: TaskTracker,
 }
 
 /// A running listener.
@@ -123,8 +130,19 @@ impl Server {
             rules.log_idle();
             engine.set_access_file(Arc::new(rules));
         }
-        let shared =
-            Arc::new(Shared { engine, registry, auth, rules, tls, only_owner, settings, max_connections, stopping });
+        let sessions = TaskTracker::new();
+        let shared = Arc::new(Shared {
+            engine,
+            registry,
+            auth,
+            rules,
+            tls,
+            only_owner,
+            settings,
+            max_connections,
+            stopping,
+            sessions,
+        });
         let registry = Arc::clone(&shared.registry);
         shared.engine.set_signals(Box::new(move |pid, signal| registry.signal(pid, signal)));
         let connections = TaskTracker::new();
@@ -150,19 +168,35 @@ impl Server {
         Relay { shared: Arc::clone(&self.shared), connections: self.connections.clone() }
     }
 
-    /// Stops: no new connections, idle sessions end, running statements have `grace` to finish and are cancelled then.
-    pub async fn shutdown(self, grace: Duration) {
-        self.accepting.iter().for_each(AbortHandle::abort);
-        self.connections.close();
-        self.shared.stopping.cancel();
-        self.shared.registry.order_all(Order::Drain);
-        if timeout(grace, self.connections.wait()).await.is_ok() {
+    /// Begins to stop: logins are refused with 57P03, and sessions end between transactions. Relayed clients go on, since one of
+    /// their calls may need several transactions.
+    pub fn drain(&self) {
+        self.shared.registry.drain_direct();
+    }
+
+    /// Returns once all sessions have ended. Open transactions have `grace` to finish, and are rolled back then.
+    pub async fn end_sessions(&self, grace: Duration) {
+        let Shared { registry, sessions, stopping, .. } = &*self.shared;
+        sessions.close();
+        stopping.cancel();
+        registry.order_all(Order::Drain);
+        if timeout(grace, sessions.wait()).await.is_ok() {
             return;
         }
-        self.shared.registry.order_all(Order::Terminate);
-        if timeout(CANCEL_TIME, self.connections.wait()).await.is_err() {
-            tracing::warn!(connections = self.connections.len(), "connections did not end in time");
+        tracing::info!(sessions = sessions.len(), "the grace period is over, and sessions are ended");
+        registry.order_all(Order::Terminate);
+        if timeout(CANCEL_TIME, sessions.wait()).await.is_err() {
+            tracing::warn!(sessions = sessions.len(), "sessions did not end in time");
         }
+    }
+
+    /// Closes the listeners. That comes last: it resets connections that were not accepted yet, after which libpq tries no other
+    /// host, and the clients that were sent away come back first of all.
+    pub async fn close(self) {
+        self.accepting.iter().for_each(AbortHandle::abort);
+        self.connections.close();
+        // Who does not read the last message in time does not get it.
+        let _ = timeout(REFUSAL_TIME, self.connections.wait()).await;
     }
 }
 
@@ -307,8 +341,7 @@ fn serve_observed(shared: &Arc<Shared>, stream: Stream, peer: Peer) -> impl Futu
 /// One connection from its first byte to its last.
 async fn serve(shared: &Arc<Shared>, stream: Stream, peer: Peer) {
     let socket = Socket::new(stream, metrics());
-    let opened = shared.stopping.run_until_cancelled(Box::pin(open(shared, socket, peer)));
-    let Some(Some(mut connection)) = opened.await else { return };
+    let Some((mut connection, counted)) = Box::pin(open(shared, socket, peer)).await else { return };
     // A bug that panics ends this connection and nothing else.
     let end = AssertUnwindSafe(connection.run()).catch_unwind().await;
     let fatal = match end {
@@ -326,13 +359,14 @@ async fn serve(shared: &Arc<Shared>, stream: Stream, peer: Peer) {
         metrics().panics.add(1);
         tracing::error!(?peer, "closing a session panicked");
     }
+    drop(counted);
     if let Some(error) = fatal {
         close_with_error(socket, &error).await;
     }
 }
 
 /// Negotiates, authenticates and begins the session, all within a time limit.
-async fn open(shared: &Arc<Shared>, socket: Socket, peer: Peer) -> Option<Connection> {
+async fn open(shared: &Arc<Shared>, socket: Socket, peer: Peer) -> Option<(Connection, TaskTrackerToken)> {
     let deadline = tokio::time::Instant::now() + STARTUP_TIME;
     let negotiated = tokio::time::timeout_at(deadline, startup::negotiate(socket, shared)).await;
     let Ok(Ok(Some((mut socket, parameters)))) = negotiated else { return None };
@@ -341,13 +375,16 @@ async fn open(shared: &Arc<Shared>, socket: Socket, peer: Peer) -> Option<Connec
         Ok(parameters) => {
             let reserve = if matches!(peer, Peer::Owner) { OWNER_SESSIONS } else { 0 };
             let limit = shared.max_connections.saturating_add(reserve);
-            match shared.registry.enter(limit, startup::new_secret(&parameters), socket.look()) {
+            let is_relayed = matches!(peer, Peer::Relayed(_));
+            match shared.registry.enter(limit, startup::new_secret(&parameters), socket.look(), is_relayed) {
                 None => Refusal::Sql(SqlError::new(SqlState::TooManyConnections, "sorry, too many clients already")),
                 Some(slot) => {
+                    let counted = shared.sessions.token();
                     let admitted = startup::admit(&mut socket, shared, &slot.control, peer, parameters);
-                    match tokio::time::timeout_at(deadline, admitted).await {
-                        Ok(Ok(session)) => return Some(Connection::new(socket, session, slot)),
-                        Ok(Err(refusal)) => refusal,
+                    match tokio::time::timeout_at(deadline, shared.stopping.run_until_cancelled(admitted)).await {
+                        Ok(Some(Ok(session))) => return Some((Connection::new(socket, session, slot), counted)),
+                        Ok(Some(Err(refusal))) => refusal,
+                        Ok(None) => Refusal::Sql(startup::shutting_down()),
                         Err(_) => return None,
                     }
                 }
@@ -364,7 +401,9 @@ async fn open(shared: &Arc<Shared>, socket: Socket, peer: Peer) -> Option<Connec
 
 async fn close_with_error(mut socket: Socket, error: &SqlError) {
     wire::error_response(&mut socket.output, "FATAL", error);
-    let listen = error.state() == SqlState::ProtocolViolation;
+    // After these errors the client may well have sent more, and a reset could keep it from reading the error.
+    let listen =
+        matches!(error.state(), SqlState::ProtocolViolation | SqlState::AdminShutdown | SqlState::CannotConnectNow);
     let close = async {
         if socket.flush().await.is_ok() {
             socket.close(listen).await;

@@ -55,6 +55,11 @@ impl From<io::Error> for Refusal {
     }
 }
 
+/// The refusal of a login at a server that stops. libpq then tries the next of its hosts.
+pub(crate) fn shutting_down() -> SqlError {
+    SqlError::new(SqlState::CannotConnectNow, "the database system is shutting down")
+}
+
 /// Agrees on encryption and reads the startup packet. `None` when there is nobody to answer: the client is gone, or it
 /// only wanted to cancel something.
 pub(crate) async fn negotiate(
@@ -183,7 +188,7 @@ async fn log_in(
         return Err(error.with_hint("Connect to a gateway.").into());
     }
     if control.order() != Order::GoOn {
-        return Err(SqlError::new(SqlState::CannotConnectNow, "the database system is shutting down").into());
+        return Err(shutting_down().into());
     }
     if parameters.minor > MINOR_MAX || !parameters.protocol_options.is_empty() {
         wire::negotiate_version(&mut socket.output, parameters.minor.min(MINOR_MAX), &parameters.protocol_options);

@@ -45,6 +45,9 @@ const URGENT_RECLAIM_INTERVAL: Duration = Duration::from_secs(3);
 /// Time between attempts to open the catalog while too few nodes of the cluster run.
 const CATALOG_INTERVAL: Duration = Duration::from_secs(1);
 
+/// The grace period after the storage has failed. Running statements report the failure in it, and no transaction can commit.
+const FAILED_GRACE_MAX: Duration = Duration::from_secs(1);
+
 /// Why a server does not start.
 #[derive(Debug, thiserror::Error)]
 pub enum InstanceError {
@@ -154,11 +157,13 @@ impl Instance {
         let tls = config.tls.as_ref().map(load).transpose()?;
         let mut attachments = Attachments::check(&config).await?;
         let claimed = Claimed::all(&config)?;
-        let sql = listen("sql-addr", &config.sql_addr).await?;
+        // It listens only once clients are served. Until then they are refused and try another node, instead of waiting here.
+        let sql = bind("sql-addr", &config.sql_addr).await?;
         let rpc = listen("rpc-addr", &config.rpc_addr).await?;
         let http = listen("http-addr", &config.http_addr).await?;
         let (kv, kv_addr) = listen_for_kv(&config).await?.unzip();
-        let [sql_addr, rpc_addr, http_addr] = [local_addr(&sql)?, local_addr(&rpc)?, local_addr(&http)?];
+        let sql_addr = sql.local_addr().map_err(listen_error("sql-addr", &config.sql_addr))?;
+        let [rpc_addr, http_addr] = [local_addr(&rpc)?, local_addr(&http)?];
 
         let addresses = Addresses { sql: sql_addr, rpc: rpc_addr, http: http_addr };
         let volumes = Arc::new(Volumes::start(claimed, &config, rpc, &addresses, integrity).await?);
@@ -187,11 +192,8 @@ impl Instance {
         let settings = shown_settings(directory, &config);
         let options =
             frontend::Options { max_connections, auth, rules, tls: tls.clone(), socket, only_owner, settings };
-        let sql = frontend::Server::start(engine.clone(), sql, options).map_err(|source| InstanceError::Listen {
-            setting: "sql-addr",
-            address: config.sql_addr.clone(),
-            source,
-        })?;
+        let sql = sql.listen(BACKLOG).and_then(|sql| frontend::Server::start(engine.clone(), sql, options));
+        let sql = sql.map_err(listen_error("sql-addr", &config.sql_addr))?;
         // Set once, here.
         let _ = (status.engine.set(engine.clone()), status.relay.set(sql.relay()));
         status.ready.store(true, Ordering::Release);
@@ -275,17 +277,25 @@ impl Instance {
 
     /// Stops in order: clients first, storage last.
     pub async fn stop(self) {
+        let volumes = &self.status.volumes;
         self.status.ready.store(false, Ordering::Release);
+        self.sql.drain();
         drop(self.background);
-        // First, since a key-value call may need several statements.
-        let began = tokio::time::Instant::now();
-        if let Some(kv) = self.kv {
-            kv.stop(self.config.stop_grace).await;
-        }
-        self.sql.shutdown(self.config.stop_grace.saturating_sub(began.elapsed())).await;
+        let grace_max = if volumes.failure().is_some() { FAILED_GRACE_MAX } else { Duration::MAX };
+        let (grace, began) = (self.config.stop_grace.min(grace_max), tokio::time::Instant::now());
+        let clients = async {
+            // Before the sessions that it relays to, since a key-value call may need several statements.
+            if let Some(kv) = self.kv {
+                kv.stop(grace).await;
+            }
+            self.sql.end_sessions(grace.saturating_sub(began.elapsed())).await;
+        };
+        // Early, since a supervisor may kill the process before the grace period is over.
+        tokio::join!(volumes.hand_over(), clients);
         self.attachments.stop().await;
+        volumes.shutdown().await;
+        self.sql.close().await;
         self.http.abort();
-        self.status.volumes.shutdown().await;
     }
 }
 
@@ -447,15 +457,22 @@ fn shown_settings(directory: &DataDirectory, config: &Config) -> Vec<(&'static s
     settings
 }
 
+fn listen_error(setting: &'static str, address: &str) -> impl Fn(io::Error) -> InstanceError + Copy {
+    move |source| InstanceError::Listen { setting, address: address.to_owned(), source }
+}
+
 async fn listen(setting: &'static str, address: &str) -> Result<TcpListener, InstanceError> {
-    let failed = |source| InstanceError::Listen { setting, address: address.to_owned(), source };
+    bind(setting, address).await?.listen(BACKLOG).map_err(listen_error(setting, address))
+}
+
+async fn bind(setting: &'static str, address: &str) -> Result<TcpSocket, InstanceError> {
+    let failed = listen_error(setting, address);
     let resolved = tokio::net::lookup_host(address).await.map_err(failed)?.next();
     let resolved = resolved.ok_or_else(|| failed(io::Error::other("the name has no address")))?;
     let bind = || {
         let socket = if resolved.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
         socket.set_reuseaddr(true)?;
-        socket.bind(resolved)?;
-        socket.listen(BACKLOG)
+        socket.bind(resolved).map(|()| socket)
     };
     bind().map_err(failed)
 }

@@ -24,7 +24,7 @@ static ALLOCATOR: allocator::Allocator = allocator::Allocator;
 
 /// Time for tasks to end after the server has stopped.
 const RUNTIME_TIME: Duration = Duration::from_secs(2);
-/// Time that stopping may take besides the grace of running statements; flushing the storage is most of it.
+/// Time that stopping may take besides the grace of open transactions; flushing the storage is most of it.
 const STOP_TIME: Duration = Duration::from_secs(60);
 /// Time between wake-ups of an idle worker: short beside a lease and the timeout of a ping.
 const WAKE_INTERVAL: Duration = Duration::from_millis(100);

@@ -225,10 +225,16 @@ impl Volumes {
         self.first().failed().await
     }
 
+    /// Leaves what is led here to other nodes, and takes no lead from them any more.
+    pub(crate) async fn hand_over(&self) {
+        join_all(self.iter().map(Volume::hand_over)).await;
+    }
+
     /// Stops in order: log entries are applied and flushed, so that the next start replays nothing.
     pub(crate) async fn shutdown(&self) {
         self.integrity.stop();
-        join_all(self.iter().map(Volume::hand_over)).await;
+        // An election or a split may have brought further leads since the sessions began to end.
+        self.hand_over().await;
         self.iter().for_each(Volume::end_tasks);
         let server = self.rpc.lock().take();
         if let Some(server) = server {

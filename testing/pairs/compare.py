@@ -15,6 +15,8 @@ LEADER = "SELECT leader FROM sharddb.shards WHERE start_key = ''"
 # PostgreSQL's "tuple concurrently updated", for a change of privileges beside other DDL.
 INTERNAL_ERROR = "XX000"
 FAULTS = list(itertools.product(("leader", "session"), ("kill", "stop", "stall")))
+# A play waits for the stop, so its open transactions could only sit out the grace period.
+NO_GRACE = ["--stop-grace", "0"]
 
 
 @contextmanager
@@ -57,7 +59,7 @@ def main() -> int:
     parser.add_argument("--faults-every", type=int, default=2, metavar="N", help="strike a fault in every Nth of those that conflict")
     options = parser.parse_args()
     plays = conflicts = struck = differences = 0
-    with servers.postgresql("-c fsync=off") as postgresql, servers.cluster(3) as nodes:
+    with servers.postgresql("-c fsync=off") as postgresql, servers.cluster(3, lambda: NO_GRACE) as nodes:
         for server in (postgresql, nodes[0]):
             section(server, "setup")
         for names in list(itertools.product(OPERATIONS, repeat=2))[:: options.every]:

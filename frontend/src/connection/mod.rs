@@ -17,6 +17,7 @@
 mod answer;
 mod copy;
 mod cursor;
+mod drain;
 mod extended;
 mod function_call;
 mod lookahead;
@@ -29,6 +30,7 @@ mod withheld;
 use std::{collections::HashMap, io, pin::pin, sync::Arc};
 
 use bytes::BytesMut;
+use drain::Drain;
 use pgwire::messages::{
     PgWireFrontendMessage,
     data::RowDescription,
@@ -42,7 +44,7 @@ use wait::watch;
 use withheld::Checkpoint;
 
 use crate::{
-    control::{ConnectionSlot, Control},
+    control::{ConnectionSlot, Control, Order},
     encoding::{decode_request, encode_messages, encode_or_mark},
     metrics::metrics,
     socket::{OUTPUT_BYTES, Socket},
@@ -139,6 +141,7 @@ pub(crate) struct Connection {
     scratch: String,
     /// The last RowDescription, kept for its allocations.
     description: RowDescription,
+    drain: Drain,
 }
 
 impl Connection {
@@ -164,6 +167,7 @@ impl Connection {
             tcp,
             scratch,
             description: RowDescription::default(),
+            drain: Drain::new(),
         }
     }
 
@@ -193,8 +197,23 @@ impl Connection {
         }
         match wire::take_frame(&mut self.socket.input)? {
             Taken::Needs(bytes) => self.wait_for_input(bytes).await,
+            Taken::Whole(_) if self.must_drain() && self.drain.refuses_requests() => {
+                self.flush().await?;
+                Err(End::Fatal(drain::error()))
+            }
             Taken::Whole(frame) => self.handle(frame).await,
         }
+    }
+
+    /// Whether the server stops, and no transaction keeps this connection open.
+    #[inline]
+    fn must_drain(&self) -> bool {
+        self.control.order() == Order::Drain && self.is_between_transactions()
+    }
+
+    #[inline]
+    fn is_between_transactions(&self) -> bool {
+        self.session.status() == TransactionStatus::Idle && !self.drain.awaits_sync && !self.skipping
     }
 
     /// Drops what is left of a CopyData message whose COPY has failed.
@@ -225,7 +244,10 @@ impl Connection {
             PgWireFrontendMessage::Parse(parse) => self.parse(parse, long_text).await,
             PgWireFrontendMessage::Bind(bind) => self.bind(bind).await,
             PgWireFrontendMessage::Describe(describe) => self.describe(describe),
-            PgWireFrontendMessage::Execute(execute) => self.execute(execute).await,
+            PgWireFrontendMessage::Execute(execute) => {
+                self.drain.awaits_sync = true;
+                self.execute(execute).await
+            }
             PgWireFrontendMessage::Close(close) => self.close(close),
             PgWireFrontendMessage::Flush(_) => {
                 self.socket.mark_due();
@@ -364,6 +386,7 @@ impl Connection {
             TransactionStatus::Failed => response::TransactionStatus::Error,
         };
         wire::put(&mut self.socket.output, &ReadyForQuery::new(status));
+        self.drain.awaits_sync = false;
         self.socket.mark_due();
         self.bound_output().await
     }

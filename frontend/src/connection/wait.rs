@@ -10,7 +10,7 @@ use std::{
 
 use sql_error::{SqlError, SqlState};
 
-use super::{Connection, End, notifications};
+use super::{Connection, End, drain, notifications};
 use crate::{
     control::{Control, Order},
     encoding::encode_or_mark,
@@ -21,17 +21,23 @@ use crate::{
 /// How often a statement is cancelled again whose client is gone, should it have started another piece of work.
 const CANCEL_INTERVAL: Duration = Duration::from_millis(50);
 
+pub(super) fn admin_shutdown() -> SqlError {
+    SqlError::new(SqlState::AdminShutdown, "terminating connection due to administrator command")
+}
+
 fn terminated() -> End {
-    let message = "terminating connection due to administrator command";
-    End::Fatal(SqlError::new(SqlState::AdminShutdown, message))
+    End::Fatal(admin_shutdown())
 }
 
 impl Connection {
-    /// Sends what is due and reads once, while nothing runs.
+    /// Sends what is due and reads once, while nothing runs. May return without input once the connection is to drain.
     pub(super) async fn wait_for_input(&mut self, needs: usize) -> Result<(), End> {
+        if self.must_drain() {
+            return Box::pin(self.wait_in_drain(needs)).await;
+        }
         // Waiting for the rest of a message is not idleness.
         let limit = if self.socket.input.is_empty() { self.session.idle_limit() } else { None };
-        let input = self.wait(needs, true, |order| order != Order::GoOn);
+        let input = self.wait(needs, true, self.is_between_transactions());
         let Some((limit, error)) = limit else { return input.await };
         match tokio::time::timeout(limit, input).await {
             Ok(input) => input,
@@ -39,9 +45,16 @@ impl Connection {
         }
     }
 
-    /// The same while a statement runs that needs more from the client.
+    /// The last wait of a connection between transactions. The client gets all its answers first, however slowly it reads.
+    async fn wait_in_drain(&mut self, needs: usize) -> Result<(), End> {
+        self.flush().await?;
+        let input = tokio::time::timeout_at(self.drain.idle_deadline(), self.wait(needs, true, false)).await;
+        input.unwrap_or_else(|_| Err(End::Fatal(drain::error())))
+    }
+
+    /// Sends what is due and reads once, while a statement runs that needs more from the client.
     pub(super) async fn wait_for_data(&mut self, needs: usize) -> Result<(), End> {
-        self.wait(needs, false, |order| order == Order::Terminate).await
+        self.wait(needs, false, false).await
     }
 
     /// The same during a replication stream, which has no end that a shutdown could wait for. With `until_sent` it also returns once
@@ -60,11 +73,13 @@ impl Connection {
     }
 
     /// Meanwhile an idle client is told what it listens to.
-    async fn wait(&mut self, needs: usize, idle: bool, ends: impl Fn(Order) -> bool) -> Result<(), End> {
+    async fn wait(&mut self, needs: usize, idle: bool, until_drain: bool) -> Result<(), End> {
         let Self { socket, control, session, .. } = self;
         poll_fn(|cx| {
-            if ends(control.poll_order(cx)) {
-                return Poll::Ready(Err(terminated()));
+            match control.poll_order(cx) {
+                Order::Terminate => return Poll::Ready(Err(terminated())),
+                Order::Drain if until_drain => return Poll::Ready(Ok(())),
+                Order::GoOn | Order::Drain => {}
             }
             // Who does not read what there is gets no more.
             if idle && socket.output.len() < OUTPUT_BYTES && session.poll_notified(cx).is_ready() {

@@ -154,7 +154,7 @@ pub(super) fn nodes(state: &State, registry: &Registry, now_ms: u64) -> BTreeMap
             node.id,
             Node {
                 volume_of,
-                state: node.state(),
+                state: if said.stopping { node.state().max(NodeState::Draining) } else { node.state() },
                 liveness,
                 locality,
                 full,

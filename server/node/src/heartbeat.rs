@@ -67,6 +67,7 @@ impl HeartbeatSource for NodeHeartbeat {
             starts: self.life,
             idle_percent: self.peers.as_ref().map_or(0, |peers| peers.idle_percent()),
             clock_offset_ms: self.meta.clock_offset_ms(),
+            stopping: self.raft.is_stopping(),
         }
     }
 

@@ -207,9 +207,10 @@ impl Layers {
         self.raft.shutdown().await;
     }
 
-    /// Leaves what is led here to other nodes, with the locks, before an orderly stop.
+    /// Leaves what is led here to other nodes, with the locks, before an orderly stop. No lead is handed to this node any more.
     #[boxed::future]
     pub async fn hand_over(&self) {
+        self.raft.begin_stopping();
         let Some(peers) = &self.peers else { return };
         let may_lead = |node| {
             !self.client.is_near(NodeId(node)) && peers.heard_of(NodeId(node)).is_some_and(|(_, is_heard)| is_heard)

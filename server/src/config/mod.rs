@@ -152,7 +152,7 @@ struct Settings {
     /// How RocksDB compresses new files [default: lz4]
     #[arg(long, env = "SHARDDB_COMPRESSION", value_name = "METHOD")]
     compression: Option<Compression>,
-    /// Seconds that running statements have to finish when the server stops [default: 10]
+    /// Seconds that open transactions have to finish when the server stops [default: 10]
     #[arg(long, env = "SHARDDB_STOP_GRACE", value_name = "SECONDS")]
     stop_grace: Option<u64>,
     /// What is logged to stderr: error, warn, info, debug, trace, or rules such as info,sharddb_kv=debug [default: info]
@@ -271,7 +271,7 @@ pub struct Config {
     pub columnar_bytes: usize,
     /// Bytes of its files on each volume, if not as many as suit the disk.
     pub columnar_disk_bytes: Option<usize>,
-    /// Time that running statements have to finish when the server stops.
+    /// Time that open transactions have to finish when the server stops.
     pub stop_grace: Duration,
     /// What is logged.
     pub log: LogOptions,

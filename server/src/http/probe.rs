@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use proto::meta::NodeState;
+use proto::meta::{Node, NodeState};
 use tokio::{
     sync::Mutex,
     time::{Instant, timeout},
@@ -27,19 +27,28 @@ impl Probe {
         if let Some((_, trouble)) = last.filter(|(at, _)| at.elapsed() < VALID_FOR) {
             return trouble;
         }
-        let is_gone = async {
-            let mut nodes = volume.meta().nodes().await?.nodes.into_iter().filter_map(|report| report.node);
-            if nodes.any(|node| node.id == volume.id() && node.state() == NodeState::Gone) {
-                return Ok(true);
+        let look = async {
+            let nodes: Vec<Node> = volume.meta().nodes().await?.nodes.into_iter().filter_map(|report| report.node).collect();
+            if let Some(reason) = taken_out(volume.id(), &nodes) {
+                return Ok(Some(reason));
             }
             volume.client().timestamp().await?;
-            volume.client().read_latest(catalog_store::version_key()).await.map(|_| false)
+            volume.client().read_latest(catalog_store::version_key()).await.map(|_| None)
         };
-        let trouble = match timeout(PATIENCE, is_gone).await {
-            Ok(Ok(false)) => None,
-            Ok(Ok(true)) => Some("decommissioned"),
+        let trouble = match timeout(PATIENCE, look).await {
+            Ok(Ok(trouble)) => trouble,
             Ok(Err(_)) | Err(_) => Some("cut off from a majority of the cluster, or decommissioned"),
         };
         last.insert((Instant::now(), trouble)).1
     }
+}
+
+/// How an operator has taken out the node that serves its clients through a volume. It is drained once none of its volumes is active.
+fn taken_out(volume: u64, records: &[Node]) -> Option<&'static str> {
+    let own = records.iter().find(|record| record.id == volume)?;
+    if own.state() == NodeState::Gone {
+        return Some("decommissioned");
+    }
+    let states = records.iter().filter(|record| record.owner() == own.owner()).map(Node::state);
+    (states.min() == Some(NodeState::Draining)).then_some("drained")
 }

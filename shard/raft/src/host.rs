@@ -4,7 +4,7 @@ use std::{
     collections::{BTreeMap, BTreeSet, HashSet, btree_map::Entry},
     sync::{
         Arc, OnceLock,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
 };
 
@@ -64,6 +64,8 @@ pub(crate) struct Host {
     /// Messages that groups have sent.
     messages: AtomicU64,
     pub(crate) elections: AtomicU64,
+    /// Set once the process is about to end.
+    pub(crate) stopping: AtomicBool,
     /// Tells whether another process has taken a shared volume over.
     fence: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
 }
@@ -145,7 +147,7 @@ impl RaftHost {
         let support = Support::new(Arc::clone(&surroundings.clock), random.next_u64().max(1));
         let offers = Offers::default();
         let (random, woken) = (Mutex::new(random), Notify::new());
-        let (room, log_lengths, restless, messages, elections, fence) = Default::default();
+        let (room, log_lengths, restless, messages, elections, stopping, fence) = Default::default();
         let host = Arc::new(Host {
             node,
             log,
@@ -159,6 +161,7 @@ impl RaftHost {
             restless,
             messages,
             elections,
+            stopping,
             fence,
         });
         let (groups, started, ticker) = Default::default();
@@ -182,6 +185,16 @@ impl RaftHost {
     /// Ends every lease once `is_fenced` says so. That of a group with one voter would otherwise last for ever.
     pub fn set_fence(&self, is_fenced: impl Fn() -> bool + Send + Sync + 'static) {
         self.host.fence.get_or_init(|| Box::new(is_fenced));
+    }
+
+    /// Refuses every lead that is handed over from now on. Replicas still campaign: without them a group may have no leader.
+    pub fn begin_stopping(&self) {
+        self.host.stopping.store(true, Ordering::Release);
+    }
+
+    /// Whether it has [begun to stop](Self::begin_stopping).
+    pub fn is_stopping(&self) -> bool {
+        self.host.stopping.load(Ordering::Acquire)
     }
 
     /// The node's id.

@@ -215,7 +215,7 @@ impl Inbox {
         let view = view(&self.replica).await?;
         let followed = RaftVote { committed: true, ..RaftVote::new(transfer.term, from) };
         let caught_up = view.last >= request.last.as_ref().map(decode_id);
-        let fits = view.vote == followed && caught_up;
+        let fits = view.vote == followed && caught_up && !self.replica.host().stopping.load(Ordering::Acquire);
         if fits {
             *self.replica.transfer_payload.lock() = view
                 .last
