@@ -15,7 +15,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::{
     Error, Meta,
     oracle::COUNT_MAX,
-    placement::{max_bytes, move_rate},
+    placement::{dead_node_after_ms, max_bytes, move_rate},
     state::{Counter, State},
 };
 
@@ -195,6 +195,7 @@ impl Meta {
             shard_max_bytes: max_bytes(state).unwrap_or(0),
             shard_move_rate: move_rate(state),
             lease,
+            dead_node_after_ms: dead_node_after_ms(state),
         }))
     }
 

@@ -315,6 +315,10 @@ impl Volume {
         self.layers.leads_meta()
     }
 
+    pub(crate) fn is_catching_up(&self) -> bool {
+        self.layers.is_catching_up()
+    }
+
     /// The shards.
     pub fn node(&self) -> &Node {
         self.layers.node()

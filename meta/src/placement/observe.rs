@@ -30,7 +30,7 @@ const SHARD_MOVE_KB: u64 = 64 << 10;
 /// The cluster setting that says after how many seconds of silence a node is replaced.
 pub const DEAD_NODE_AFTER: &str = "dead_node_after";
 /// Its default. Longer than a restart takes: copying everything a node has costs more than waiting for it.
-const DEAD_NODE_AFTER_S: u64 = 300;
+pub const DEAD_NODE_AFTER_S: u64 = 300;
 /// A disk with less than this part free gets no new replicas.
 const FREE_PART_MIN: u64 = 20;
 /// Unless it has this many bytes free: that part of a large disk is room for many shards, which must not stay without replicas.
@@ -61,6 +61,12 @@ pub(crate) fn max_bytes(state: &State) -> Option<u64> {
 /// The bytes a second at which a replica is copied.
 pub(crate) fn move_rate(state: &State) -> u64 {
     bytes_setting(state, SHARD_MOVE_RATE, SHARD_MOVE_KB)
+}
+
+/// For how long a silent node is waited for.
+pub(crate) fn dead_node_after_ms(state: &State) -> u64 {
+    let patience = state.settings.get(DEAD_NODE_AFTER).and_then(|seconds| seconds.trim().parse().ok());
+    patience.unwrap_or(DEAD_NODE_AFTER_S).saturating_mul(1000)
 }
 
 impl Meta {
@@ -132,8 +138,7 @@ impl Meta {
 }
 
 pub(super) fn nodes(state: &State, registry: &Registry, now_ms: u64) -> BTreeMap<u64, Node> {
-    let patience = state.settings.get(DEAD_NODE_AFTER).and_then(|seconds| seconds.trim().parse().ok());
-    let dead_after_ms = patience.unwrap_or(DEAD_NODE_AFTER_S).saturating_mul(1000);
+    let dead_after_ms = dead_node_after_ms(state);
     let present = state.nodes.values().filter(|node| node.state() != NodeState::Gone);
     let seen = present.map(|node| {
         let liveness = match (registry.is_live(node.id, now_ms), registry.silent_ms(node.id, now_ms)) {
@@ -146,7 +151,7 @@ pub(super) fn nodes(state: &State, registry: &Registry, now_ms: u64) -> BTreeMap
         let said = registry.statistics(node.id).unwrap_or_default();
         let (full, spare) = (is_full(said.disk_free, said.disk_total), spare(said.disk_free, said.disk_total));
         let is_silent = registry.silent_ms(node.id, now_ms) > SILENCE_MS;
-        let young = is_silent || (said.starts > 1 && said.uptime_ms < YOUNG_MS);
+        let young = is_silent || said.catching_up || (said.starts > 1 && said.uptime_ms < YOUNG_MS);
         let (volume_of, locality) = (Some(node.volume_of).filter(|owner| *owner != 0), parse_locality(&node.locality));
         let (gateway, shared, damaged) =
             (node.gateway, node.shared.is_some(), registry.damage(node.id, now_ms).is_some());

@@ -4,6 +4,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     num::NonZeroU64,
     sync::Arc,
+    time::Duration,
 };
 
 use kv::Client;
@@ -18,7 +19,7 @@ use raft::RaftHost;
 use shard::Node;
 use tokio::time::{Instant, timeout};
 
-use crate::Peers;
+use crate::{Peers, catch_up::CatchUp};
 
 /// A node as the meta group hears of it.
 #[derive(Clone)]
@@ -31,6 +32,7 @@ pub(crate) struct NodeHeartbeat {
     /// None for a node that stands alone.
     pub(crate) peers: Option<Arc<dyn Peers>>,
     pub(crate) heard: Arc<Mutex<Heard>>,
+    pub(crate) catch_up: Arc<CatchUp>,
     /// When it started, and for which time.
     pub(crate) since: Instant,
     pub(crate) life: u64,
@@ -68,6 +70,7 @@ impl HeartbeatSource for NodeHeartbeat {
             idle_percent: self.peers.as_ref().map_or(0, |peers| peers.idle_percent()),
             clock_offset_ms: self.meta.clock_offset_ms(),
             stopping: self.raft.is_stopping(),
+            catching_up: self.catch_up.is_under_way(),
         }
     }
 
@@ -105,6 +108,9 @@ impl HeartbeatSource for NodeHeartbeat {
         }
         self.node.set_shard_max_bytes(answer.shard_max_bytes);
         NonZeroU64::new(answer.shard_move_rate).into_iter().for_each(|rate| self.raft.throttle_snapshots(rate));
+        if answer.dead_node_after_ms != 0 {
+            self.raft.wait_for_absent_nodes(Duration::from_millis(answer.dead_node_after_ms));
+        }
         refresh_unleased_leaders(&self.client);
         kv::ReadLeases::renew(&self.client, NodeId(self.record.id));
         let mut heard = self.heard.lock();

@@ -15,6 +15,7 @@ use tokio::{task::AbortHandle, time::Instant};
 
 use crate::{
     Hub, Peers,
+    catch_up::CatchUp,
     empty_shards::EmptyShards,
     heartbeat::NodeHeartbeat,
     local::{MetaOracle, ShardsByClient},
@@ -84,6 +85,7 @@ pub struct Layers {
     node: Node,
     client: Client,
     peers: Option<Arc<dyn Peers>>,
+    catch_up: Arc<CatchUp>,
     tasks: Vec<AbortHandle>,
     /// Tasks that make, publish, maintain and remove replicas.
     replica_tasks: Vec<AbortHandle>,
@@ -99,6 +101,8 @@ impl Layers {
     ) -> Result<Self, StartError> {
         let raft = Arc::clone(hub.raft_host());
         let id = raft.node();
+        // Until a heartbeat tells the setting.
+        raft.wait_for_absent_nodes(Duration::from_secs(meta::placement::DEAD_NODE_AFTER_S));
         let meta = start_meta(&raft, &place).await?;
         meta.adopt_version(place.version);
         hub.serve_meta(meta.clone());
@@ -129,6 +133,7 @@ impl Layers {
             peers.as_ref().map(|_| ReplicaGc { node: node.clone(), client: client.clone(), own: NodeId(id) });
         let empty =
             peers.as_ref().map(|_| EmptyShards { node: node.clone(), client: client.clone(), meta: meta.clone(), own });
+        let catch_up = Arc::new(CatchUp::new(Arc::clone(&raft), client.clone()));
         let heartbeat = NodeHeartbeat {
             record,
             meta: meta.clone(),
@@ -137,12 +142,14 @@ impl Layers {
             raft: Arc::clone(&raft),
             peers: peers.clone(),
             heard: Default::default(),
+            catch_up: Arc::clone(&catch_up),
             since: Instant::now(),
             life: incarnation,
         };
         let tasks = vec![
             tokio::spawn(keep_house(Arc::clone(&raft), node.clone(), client.clone())).abort_handle(),
             tokio::spawn(bereaved.release()).abort_handle(),
+            tokio::spawn(Arc::clone(&catch_up).watch()).abort_handle(),
             meta.keep_heartbeat(Arc::new(heartbeat)).abort_handle(),
             meta.keep_reporting_waits(Arc::new(NodeWaits(node.clone()))).abort_handle(),
         ];
@@ -153,7 +160,7 @@ impl Layers {
         replica_tasks.extend(unpublished.map(|unpublished| tokio::spawn(unpublished.publish()).abort_handle()));
         replica_tasks.extend(replica_gc.map(|gc| tokio::spawn(gc.remove()).abort_handle()));
         replica_tasks.extend(empty.map(|empty| tokio::spawn(empty.found()).abort_handle()));
-        Ok(Self { raft, meta, node, client, peers, tasks, replica_tasks })
+        Ok(Self { raft, meta, node, client, peers, catch_up, tasks, replica_tasks })
     }
 
     /// The transactional client of this process.
@@ -169,6 +176,11 @@ impl Layers {
     /// Whether this node leads the meta group.
     pub fn leads_meta(&self) -> bool {
         self.raft.group(GROUP).is_some_and(|group| group.has_lease())
+    }
+
+    /// Whether its replicas are still catching up with what they have missed before the start.
+    pub fn is_catching_up(&self) -> bool {
+        self.catch_up.is_under_way()
     }
 
     /// The shards.

@@ -6,6 +6,7 @@
 //!
 //! Does not: open sockets; read clocks; know SQL.
 
+mod catch_up;
 mod debounce;
 mod empty_shards;
 mod heartbeat;

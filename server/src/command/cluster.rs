@@ -36,6 +36,8 @@ pub(crate) struct ClusterStatus {
     pub(crate) live_nodes: usize,
     /// Those whose wall clocks are not used.
     pub(crate) nodes_with_wrong_clocks: Vec<i64>,
+    /// Those that have started, and whose replicas are still behind.
+    pub(crate) nodes_catching_up: Vec<i64>,
     pub(crate) meta_leader: Option<i64>,
     pub(crate) meta_members: Vec<i64>,
     /// The cluster's own; tables may have another.
@@ -117,6 +119,7 @@ impl ClusterStatus {
         Ok(Self {
             live_nodes: nodes.iter().filter(|node| node.live).count(),
             nodes_with_wrong_clocks: nodes.iter().filter(|node| node.is_clock_off()).map(|node| node.node_id).collect(),
+            nodes_catching_up: nodes.iter().filter(|node| node.catching_up).map(|node| node.node_id).collect(),
             meta_leader: meta("leader"),
             survives: survival_name(survivals.into_iter().fold(survival(&nodes, &meta_members), Option::min)),
             shards_by_survival,
@@ -138,6 +141,7 @@ impl ClusterStatus {
     pub(crate) fn is_healthy(&self) -> bool {
         self.live_nodes == self.nodes
             && self.nodes_with_wrong_clocks.is_empty()
+            && self.nodes_catching_up.is_empty()
             && self.under_replicated_shards + self.shards_without_leader == 0
     }
 
@@ -152,6 +156,7 @@ impl ClusterStatus {
             Self { damaged_volumes: Some(damaged @ 1..), .. } => format!("{damaged} volumes are damaged"),
             Self { leaving_volumes: Some(leaving @ 1..), .. } => format!("{leaving} volumes are being replaced"),
             _ if let Some(node) = self.nodes_with_wrong_clocks.first() => format!("the clock of node {node} is wrong"),
+            _ if let Some(node) = self.nodes_catching_up.first() => format!("node {node} is catching up"),
             _ if self.is_healthy() => "healthy".to_owned(),
             _ => format!("{} shards are being brought to their number of replicas", self.under_replicated_shards),
         }

@@ -69,6 +69,7 @@ pub(super) struct NodeRow {
     pub(super) disk_total: Option<i64>,
     pub(super) gateway: bool,
     pub(super) clock_offset_ms: Option<i64>,
+    pub(super) catching_up: bool,
 }
 
 impl NodeRow {
@@ -131,6 +132,7 @@ pub(super) async fn nodes(client: &Client) -> Result<Vec<NodeRow>, CommandError>
             disk_total: row.try_get(12)?,
             gateway: row.try_get("gateway").unwrap_or(false),
             clock_offset_ms: row.try_get("clock_offset_ms").unwrap_or(None),
+            catching_up: row.try_get("catching_up").unwrap_or(false),
         })
     };
     rows.iter().map(row).collect()
@@ -153,6 +155,7 @@ fn status(nodes: &[NodeRow], json: bool) -> Result<(), CommandError> {
     };
     let live = |node: &NodeRow| match node.live {
         _ if node.state == "gone" => String::new(),
+        true if node.catching_up => "yes, catching up".to_owned(),
         true => "yes".to_owned(),
         false if node.is_unheard() => "not heard of yet".to_owned(),
         false => format!("no, silent for {} s", node.silent_ms / 1000),

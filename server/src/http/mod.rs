@@ -25,7 +25,7 @@ use prometheus_client::encoding::prometheus_text;
 use session::Engine;
 use tokio::net::TcpListener;
 
-use crate::{Config, monitoring::exposition, volumes::Volumes};
+use crate::{Config, Volume, monitoring::exposition, volumes::Volumes};
 
 /// What the HTTP address answers from.
 pub(crate) struct Status {
@@ -47,6 +47,9 @@ impl Status {
         }
         if !self.ready.load(Ordering::Acquire) {
             return Some("starting or stopping".to_owned());
+        }
+        if self.volumes.iter().any(Volume::is_catching_up) {
+            return Some("catching up".to_owned());
         }
         self.probe.trouble(self.volumes.first()).await.map(str::to_owned)
     }

@@ -21,7 +21,7 @@ enum Kind {
 /// Name, help and kind of a number that is summed over the node's volumes.
 type Sum = (&'static str, &'static str, Kind, fn(&Volume) -> u64);
 
-const SUMS: [Sum; 13] = [
+const SUMS: [Sum; 14] = [
     ("raft_log_records", "Records appended to the Raft log", Kind::Counter, |it| it.log_statistics().records),
     ("raft_log_bytes", "Bytes written to the Raft log", Kind::Counter, |it| it.log_statistics().bytes),
     ("raft_log_syncs", "Syncs of the Raft log", Kind::Counter, |it| it.log_statistics().syncs),
@@ -32,6 +32,9 @@ const SUMS: [Sum; 13] = [
         Volume::raft_messages,
     ),
     ("raft_elections", "Elections begun because a leader was silent", Kind::Counter, |it| it.raft().elections()),
+    ("raft_snapshots", "Snapshots that replicas have fetched from other nodes", Kind::Counter, |it| {
+        it.raft().snapshots()
+    }),
     ("columnar_disk_bytes", "Files of the columnar cache", Kind::Gauge, |it| it.node().columnar_disk_bytes()),
     ("shards", "Shards of this node", Kind::Gauge, |it| it.node().shards().len() as u64),
     ("leaders", "Shards that this node leads", Kind::Gauge, |it| it.node().served().len() as u64),

@@ -1,7 +1,9 @@
-//! Shortening a group's log: what the state machine holds durably may go, except what a follower is about to need.
+//! Shortening a group's log: what the state machine holds durably may go, except what a follower is about to need and what is
+//! [retained](crate::retention) for members that are away.
 
 use std::{collections::BTreeMap, io, sync::atomic::Ordering, time::Duration};
 
+use futures::future::join_all;
 use openraft::{
     async_runtime::watch::WatchReceiver,
     metrics::{RaftMetrics, WaitError},
@@ -10,7 +12,11 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::{
+    error::Error,
+    group::Group,
+    host::Host,
     replica::Replica,
+    retention::{self, Claim},
     types::{EntryId, Types},
 };
 
@@ -18,7 +24,7 @@ use crate::{
 const COMPACTION_WAIT: Duration = Duration::from_secs(300);
 /// Time after which a compaction is asked for again.
 const COMPACTION_RETRY: Duration = Duration::from_millis(100);
-/// Entries that a leader keeps for a follower that is alive and slow. Beyond that a snapshot is the shorter way.
+/// Entries that a leader keeps for a follower that is alive and slow, whatever the budget of the volume says.
 const LAG_ENTRIES: u64 = 100_000;
 /// Bytes that it keeps, at most.
 const LAG_BYTES: u64 = 64 << 20;
@@ -40,17 +46,44 @@ impl Holds {
         self.0.lock().remove(&node);
     }
 
-    /// The newest entry that no held follower needs, given how far the live followers are. The hold of one that has come up
-    /// to `usual` ends, as does that of one that is gone.
+    pub(crate) fn of(&self, node: u64) -> Option<u64> {
+        self.0.lock().get(&node).copied()
+    }
+
+    /// The newest entry that no held follower needs of those that are alive, given how far these are. The hold of one that has come
+    /// up to `usual` ends.
     fn limit(&self, matched: &BTreeMap<u64, u64>, usual: u64) -> Option<u64> {
         let mut holds = self.0.lock();
-        holds.retain(|node, index| matched.get(node).is_some_and(|matched| *matched < usual.max(*index)));
-        holds.iter().map(|(node, index)| matched[node].max(*index)).min()
+        holds.retain(|node, index| matched.get(node).is_none_or(|matched| *matched < usual.max(*index)));
+        holds.iter().filter_map(|(node, index)| Some(*matched.get(node)?.max(index))).min()
     }
 }
 
-/// Makes what was applied durable and drops what is not needed then.
-pub(crate) async fn compact(replica: &Replica) -> io::Result<()> {
+/// Makes what some groups have applied durable, and drops what is not needed then. Answers the first failure.
+pub(crate) async fn compact(host: &Host, groups: &[Group]) -> Result<(), Error> {
+    if let Some(failure) = host.log.failure() {
+        return Err(failure.into());
+    }
+    // All at once, so that they share flushes and syncs.
+    let flushed = join_all(groups.iter().map(|group| flush(group.replica()))).await;
+    let needless = |(group, applied): (&Group, &io::Result<_>)| needless(group.replica(), *applied.as_ref().ok()?);
+    let needless: Vec<Option<u64>> = groups.iter().zip(&flushed).map(needless).collect();
+    let mut claims: Vec<Option<Claim>> =
+        groups.iter().zip(&needless).map(|(group, needless)| group.replica().claim((*needless)?)).collect();
+    retention::limit(&mut claims, retention::budget(host));
+    let ends = claims.into_iter().zip(needless).map(|(claim, needless)| claim.map(|claim| claim.after).or(needless));
+    let purges = groups.iter().zip(flushed).zip(ends).map(|((group, flushed), end)| async move {
+        let purged = match end {
+            Some(end) => purge(group.replica(), end).await,
+            None => flushed.map(drop),
+        };
+        purged.map_err(|error| group.halted(error))
+    });
+    join_all(purges).await.into_iter().collect()
+}
+
+/// Makes what was applied durable, and answers the last entry of that.
+async fn flush(replica: &Replica) -> io::Result<Option<EntryId>> {
     let applied = replica.machine.applied_id();
     let flushed = |metrics: &RaftMetrics<Types>| metrics.snapshot >= applied;
     let deadline = Instant::now() + COMPACTION_WAIT;
@@ -64,11 +97,10 @@ pub(crate) async fn compact(replica: &Replica) -> io::Result<()> {
             Err(error) => return Err(io::Error::other(error)),
         }
     }
-    let Some(upto) = needless(replica, applied) else { return Ok(()) };
-    purge(replica, upto).await
+    Ok(applied)
 }
 
-/// The newest entry that nobody needs.
+/// The newest entry that no live follower is about to need.
 fn needless(replica: &Replica, applied: Option<EntryId>) -> Option<u64> {
     let applied = applied?.index;
     let metrics = replica.raft.data_metrics();

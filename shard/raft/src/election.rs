@@ -221,6 +221,7 @@ impl Replica {
     }
 
     fn look_as_leader(&self, now_ns: u64) -> Found {
+        self.note_replicated();
         if !self.channel.troubled.load(Ordering::Acquire) && self.holds_lease() {
             return Found::Rest;
         }

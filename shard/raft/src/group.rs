@@ -198,10 +198,7 @@ impl Group {
     /// Makes what was applied durable in the state machine, and drops the log entries up to there that no follower needs.
     /// Returns when that is done; at once if nothing was applied since the last time.
     pub async fn compact(&self) -> Result<(), Error> {
-        if let Some(failure) = self.failure() {
-            return Err(failure.into());
-        }
-        compaction::compact(&self.replica).await.map_err(|error| self.halted(error))
+        compaction::compact(self.replica.host(), std::slice::from_ref(self)).await
     }
 
     /// Whether the log still begins with the group's first entry, so that a member without anything would be given entries
@@ -225,6 +222,14 @@ impl Group {
         let metrics = self.raft().data_metrics();
         let committed = metrics.borrow_watched().local_committed;
         committed.map_or(0, |id| id.index).max(self.applied())
+    }
+
+    /// The highest commit index that a leader has named to this process, or its own while it leads. `None` before there was one.
+    pub fn leader_commit(&self) -> Option<u64> {
+        if self.replica.leadership.borrow().ready {
+            return Some(self.committed());
+        }
+        self.replica.standing.leader_commit.load(Ordering::Acquire).checked_sub(1)
     }
 
     /// Whether nobody else votes; also when nobody votes yet.

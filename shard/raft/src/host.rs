@@ -23,6 +23,7 @@ use tokio::{
 };
 
 use crate::{
+    compaction,
     env::{Blocking, Env},
     error::{Error, stopped},
     flush::FlushGate,
@@ -64,6 +65,10 @@ pub(crate) struct Host {
     /// Messages that groups have sent.
     messages: AtomicU64,
     pub(crate) elections: AtomicU64,
+    /// Snapshots that were fetched from other nodes.
+    pub(crate) snapshots: AtomicU64,
+    /// For how long a silent node is waited for.
+    pub(crate) patience_ns: AtomicU64,
     /// Set once the process is about to end.
     pub(crate) stopping: AtomicBool,
     /// Tells whether another process has taken a shared volume over.
@@ -147,7 +152,7 @@ impl RaftHost {
         let support = Support::new(Arc::clone(&surroundings.clock), random.next_u64().max(1));
         let offers = Offers::default();
         let (random, woken) = (Mutex::new(random), Notify::new());
-        let (room, log_lengths, restless, messages, elections, stopping, fence) = Default::default();
+        let (room, log_lengths, restless, messages, elections, snapshots, patience_ns, stopping, fence) = Default::default();
         let host = Arc::new(Host {
             node,
             log,
@@ -161,6 +166,8 @@ impl RaftHost {
             restless,
             messages,
             elections,
+            snapshots,
+            patience_ns,
             stopping,
             fence,
         });
@@ -420,7 +427,17 @@ impl RaftHost {
     /// Compacts every group's log, all at once so that they share flushes. Answers the first failure.
     pub async fn compact(&self) -> Result<(), Error> {
         let groups: Vec<Group> = self.groups.read().values().cloned().collect();
-        join_all(groups.iter().map(Group::compact)).await.into_iter().collect()
+        let compacted = compaction::compact(&self.host, &groups).await;
+        compacted.and(self.reclaim_segments().await)
+    }
+
+    /// Frees the segments that a few retained entries hold back, by writing those again. Each is written once at most.
+    async fn reclaim_segments(&self) -> Result<(), Error> {
+        let last = self.host.log.segments().last().copied();
+        while self.host.log.sparse_segment().is_some_and(|segment| Some(segment) < last) {
+            self.durable(SharedLog::reclaim).await?;
+        }
+        Ok(())
     }
 
     /// Stops every group and closes the log: nothing is written to it once this returns. Proposals in progress are answered
@@ -446,6 +463,11 @@ impl RaftHost {
     /// Elections that replicas here have begun because their leader was silent.
     pub fn elections(&self) -> u64 {
         self.host.elections.load(Ordering::Relaxed)
+    }
+
+    /// Snapshots that replicas here have fetched.
+    pub fn snapshots(&self) -> u64 {
+        self.host.snapshots.load(Ordering::Relaxed)
     }
 
     /// What the log has done since it was opened.

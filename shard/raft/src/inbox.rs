@@ -130,13 +130,16 @@ impl Inbox {
     fn append(&mut self, from: u64, id: u64, append: Append) -> io::Result<()> {
         let support = &self.replica.host().support;
         let epoch = support.epoch(from);
-        let generation = append.generation;
+        let (generation, replicated) = (append.generation, append.replicated);
         let request = wire::read_append(append)?;
         let term = request.vote.leader_id.term;
         self.newest = self.newest.max((term, generation));
         if term >= self.replica.term() {
             let process = support.peer(from).incarnation();
             self.replica.standing.leader_process.store(process, Ordering::Release);
+            let after_commit = request.leader_commit.map_or(0, |id| id.index.saturating_add(1));
+            self.replica.standing.leader_commit.fetch_max(after_commit, Ordering::AcqRel);
+            self.replica.channel.replicated.raise(replicated);
         }
         let raft = self.replica.raft.clone();
         let appending = async move {

@@ -25,6 +25,7 @@ mod members;
 mod predecessor;
 mod removal;
 mod replica;
+mod retention;
 mod room;
 mod salvage;
 mod snapshot;

@@ -29,6 +29,7 @@ use crate::{
     host::Host,
     lease::Lease,
     log::GroupId,
+    retention::Replicated,
     snapshot::send,
     state_machine::SnapshotSource,
     support::Epoch,
@@ -73,6 +74,7 @@ pub(crate) struct Channel {
     /// The leave to be elected that a leader gave, and the term of that election.
     pub(crate) leave: Mutex<Option<(Transfer, u64)>>,
     pub(crate) holds: Holds,
+    pub(crate) replicated: Replicated,
     /// Has the appends sent that wait for others to be merged with.
     pub(crate) flush: Arc<Notify>,
 }
@@ -82,7 +84,8 @@ impl Channel {
         let exchange = Exchange::new(group, Arc::clone(&host), host.random() >> 1);
         let (lease, leave, has_past) = (Lease::default(), Mutex::default(), host.log.vote(group).is_some());
         let (troubled, holds, flush) = Default::default();
-        Arc::new(Self { group, host, exchange, lease, troubled, has_past, former_last, leave, holds, flush })
+        let replicated = Replicated::new(host.log.purged(group).map_or(0, |(index, _)| index));
+        Arc::new(Self { group, host, exchange, lease, troubled, has_past, former_last, leave, holds, replicated, flush })
     }
 
     /// Has the ticker tell followers how far the log is committed.
@@ -141,7 +144,7 @@ impl Link {
     ) -> impl Future<Output = Appended> + use<> {
         let (channel, target) = (Arc::clone(&self.channel), self.target);
         let (term, generation) = (request.vote.leader_id.term, channel.lease.generation());
-        let mut append = wire::append(request, generation);
+        let mut append = wire::append(request, generation, channel.replicated.index());
         // openraft checks that it leads and then reads the commit position, which may be a later leader's by then.
         if channel.has_voted_after(&request.vote) {
             append.committed = None;

@@ -55,6 +55,8 @@ pub(crate) struct Standing {
     pub(crate) resigned: Mutex<Option<(u64, u64)>>,
     /// The leader's process when it last sent entries.
     pub(crate) leader_process: AtomicU64,
+    /// One above the highest commit index that a leader has sent; 0 before the first.
+    pub(crate) leader_commit: AtomicU64,
     /// Set before the group is stopped on purpose.
     pub(crate) stopping: AtomicBool,
 }

@@ -38,7 +38,12 @@ pub(crate) struct Room {
 impl Room {
     /// What this node tells others.
     pub(crate) fn to_tell(&self) -> Option<u64> {
-        self.own.get().map(|space| space.room()).filter(|room| *room < PLENTY_BYTES)
+        self.own_bytes().filter(|room| *room < PLENTY_BYTES)
+    }
+
+    /// The room of this node, if it is watched.
+    pub(crate) fn own_bytes(&self) -> Option<u64> {
+        self.own.get().map(|space| space.room())
     }
 
     /// Whether freeing room on this node's disk is urgent.

@@ -93,6 +93,11 @@ pub trait StateMachine: Send + Sync + 'static {
     /// meanwhile, so it has to be quick; writing the files comes later. No file may be named `position`.
     fn snapshot(&self) -> Result<Capture, Fatal>;
 
+    /// About how many bytes a snapshot would have, or 0 for a state that is always small.
+    fn size(&self) -> u64 {
+        0
+    }
+
     /// Whether the files of a capture may replace the state. If not, the leader sends a later one.
     fn accepts(&self, _directory: &Path) -> Result<bool, Fatal> {
         Ok(true)
@@ -261,6 +266,10 @@ impl Driver {
         let applied = self.lock_applied();
         let capture = self.machine.snapshot().map_err(io::Error::other)?;
         Ok((applied.meta(), capture))
+    }
+
+    pub(crate) fn size(&self) -> u64 {
+        self.machine.size()
     }
 
     /// Fails unless the machine can take the snapshot in a directory.

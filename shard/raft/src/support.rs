@@ -68,6 +68,8 @@ struct Granted {
     epoch: Epoch,
     /// When the heartbeat was sent that brought it.
     sent_ns: u64,
+    /// The same for the first one of this epoch.
+    since_ns: u64,
 }
 
 /// Another node.
@@ -190,6 +192,18 @@ impl Support {
         self.now_ns() < self.peer(node).support().1
     }
 
+    /// For how long a node has not answered this process.
+    pub(crate) fn silence(&self, node: u64) -> Duration {
+        let heard_ns = self.peer(node).granted.lock().sent_ns.max(self.started_ns);
+        Duration::from_nanos(self.now_ns().saturating_sub(heard_ns))
+    }
+
+    /// For how long a node has been supporting this one without a break.
+    pub(crate) fn presence(&self, node: u64) -> Duration {
+        let since_ns = self.peer(node).granted.lock().since_ns;
+        Duration::from_nanos(if self.is_supported_by(node) { self.now_ns().saturating_sub(since_ns) } else { 0 })
+    }
+
     pub(crate) fn heartbeat(&self) -> Heartbeat {
         Heartbeat { sent_ns: self.now_ns(), incarnation: self.incarnation, ..Heartbeat::default() }
     }
@@ -227,7 +241,8 @@ impl Support {
         let peer = self.peer(node);
         let mut granted = peer.granted.lock();
         if granted.sent_ns < answer.sent_ns {
-            *granted = Granted { epoch, sent_ns: answer.sent_ns };
+            let since_ns = if granted.epoch == epoch { granted.since_ns } else { answer.sent_ns };
+            *granted = Granted { epoch, sent_ns: answer.sent_ns, since_ns };
         }
     }
 

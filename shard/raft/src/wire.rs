@@ -27,13 +27,14 @@ fn read_id(id: Option<&stored::LogId>) -> Option<EntryId> {
     id.map(decode_id)
 }
 
-pub(crate) fn append(request: &AppendEntriesRequest<Types>, generation: u64) -> stored::Append {
+pub(crate) fn append(request: &AppendEntriesRequest<Types>, generation: u64, replicated: u64) -> stored::Append {
     stored::Append {
         vote: Some(vote(&request.vote)),
         previous: id(request.prev_log_id.as_ref()),
         committed: id(request.leader_commit.as_ref()),
         entries: request.entries.iter().map(encode_entry_message).collect(),
         generation,
+        replicated,
     }
 }
 

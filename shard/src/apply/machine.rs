@@ -454,6 +454,10 @@ impl StateMachine for Machine {
         Ok(snapshot::capture(&self.shared))
     }
 
+    fn size(&self) -> u64 {
+        self.shared.engine.approximate_size(Cf::Data, &self.shared.span())
+    }
+
     fn accepts(&self, directory: &Path) -> Result<bool, Fatal> {
         snapshot::fits(&self.shared, directory)
     }

@@ -23,6 +23,14 @@ pub(super) struct Slot {
     pub(super) position: Option<Position>,
 }
 
+impl Slot {
+    /// What it takes in the log.
+    pub(super) fn bytes(&self) -> u64 {
+        let cached = self.cached.as_ref().map_or(0, Bytes::len) as u64;
+        self.position.map_or(cached, |position| u64::from(position.length))
+    }
+}
+
 /// One group.
 #[derive(Debug, Default)]
 pub(super) struct Group {

@@ -27,6 +27,7 @@
 //! # Room
 //! Segments without live entries are deleted, oldest first. When a group that does not purge holds back more than
 //! `LogOptions::segments_max` segments, its entries in the oldest are written again at the tail, a piece after each round.
+//! After a compaction that is asked for whenever more than half of the log is garbage.
 
 mod error;
 mod extent;
@@ -43,5 +44,5 @@ pub use error::LogError;
 pub use extent::{Extent, ExtentStore};
 pub use files::{Files, Medium, RealFiles};
 pub use record::GroupId;
-pub(crate) use shared::Done;
+pub(crate) use shared::{Done, Size};
 pub use shared::{Execution, LogOptions, LogStatistics, SharedLog};

@@ -41,6 +41,16 @@ impl Default for LogOptions {
     }
 }
 
+/// An amount of entries.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Size {
+    pub(crate) entries: u64,
+    pub(crate) bytes: u64,
+}
+
+/// Segments of garbage that are not worth moving entries for: the oldest live one and the last are seldom full of live entries.
+const SLACK_SEGMENTS: u64 = 2;
+
 /// Where the log's writer runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Execution {
@@ -61,6 +71,9 @@ pub(super) struct State {
     pub(super) failure: Failure,
     /// Set when the log is closed in order.
     pub(super) closing: AtomicBool,
+    /// Has the writer move the entries of a sparse segment after its next round.
+    pub(super) reclaiming: AtomicBool,
+    segment_bytes: u64,
     pub(super) counters: Counters,
     /// Records below this sequence number are synced.
     pub(super) durable: AtomicU64,
@@ -110,6 +123,15 @@ impl State {
     pub(super) fn extent(&self) -> Extent {
         extent_of(&self.segments.lock(), self.durable.load(Ordering::Acquire))
     }
+
+    /// The oldest segment with a live entry, if it holds back more garbage than the log has live entries.
+    pub(super) fn sparse_segment(&self) -> Option<u64> {
+        let last = *self.segments.lock().last_key_value()?.0;
+        let index = self.index.lock();
+        let oldest = index.oldest_live()?;
+        let held_bytes = (last + 1).saturating_sub(oldest + SLACK_SEGMENTS) * self.segment_bytes;
+        (held_bytes > 2 * index.live_bytes()).then_some(oldest)
+    }
 }
 
 impl SharedLog {
@@ -149,6 +171,8 @@ impl SharedLog {
             segments: Mutex::new(segments),
             failure: Failure::new(),
             closing: AtomicBool::new(false),
+            reclaiming: AtomicBool::new(false),
+            segment_bytes: options.segment_bytes,
             counters: Counters::default(),
             durable: AtomicU64::new(next_sequence),
             extent_store,
@@ -245,6 +269,17 @@ impl SharedLog {
     /// Forgets a group.
     pub fn drop_group(&self, group: GroupId, done: Done) {
         self.submit(vec![Record::Drop { group }], done);
+    }
+
+    /// The segment whose entries are worth [moving](Self::reclaim), if there is one.
+    pub(crate) fn sparse_segment(&self) -> Option<u64> {
+        self.state.sparse_segment()
+    }
+
+    /// Has a piece of that segment's entries written again at the tail, after an empty round.
+    pub(crate) fn reclaim(&self, done: Done) {
+        self.state.reclaiming.store(true, Ordering::SeqCst);
+        self.submit(Vec::new(), done);
     }
 
     fn submit(&self, records: Vec<Record>, done: Done) {
@@ -344,13 +379,19 @@ impl SharedLog {
         let entries = index.groups.get(&group)?.entries.iter().rev();
         let mut sum = 0;
         for (at, slot) in entries {
-            let cached = slot.cached.as_ref().map_or(0, Bytes::len) as u64;
-            sum += slot.position.map_or(cached, |position| u64::from(position.length));
+            sum += slot.bytes();
             if sum > bytes {
                 return Some(*at);
             }
         }
         None
+    }
+
+    /// A group's entries after an index.
+    pub(crate) fn size_after(&self, group: GroupId, after: u64) -> Size {
+        let index = self.state.index.lock();
+        let slots = index.groups.get(&group).into_iter().flat_map(|group| group.entries.range(after + 1..));
+        slots.fold(Size::default(), |sum, (_, slot)| Size { entries: sum.entries + 1, bytes: sum.bytes + slot.bytes() })
     }
 
     /// Where entries are. A segment found here stays readable even if it is deleted meanwhile.

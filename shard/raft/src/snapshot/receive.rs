@@ -148,6 +148,7 @@ async fn receive(
         }
         storage::blocking(|| File::open(&directory.path)?.sync_all())?;
         replica.machine.check_snapshot(&directory.path)?;
+        host.snapshots.fetch_add(1, Ordering::Relaxed);
     }
     // From here on the directory belongs to the installation.
     directory.keep = true;

@@ -111,6 +111,7 @@ fn node(id: u64, mut volumes: Vec<Volume<'_>>, answer: &Nodes) -> Option<Vec<Dat
         sum(|report| report.bytes),
         Datum::Bool(serving.gateway),
         report.statistics.map_or(Datum::Null, |said| Datum::Int8(said.clock_offset_ms)),
+        Datum::Bool(volumes.iter().any(|(_, of)| of.live && of.statistics.is_some_and(|said| said.catching_up))),
     ])
 }
 

@@ -228,9 +228,14 @@ impl Worker {
         Ok(())
     }
 
-    /// The entries of the oldest segment, if there are too many segments and most of what they hold is not needed any more.
+    /// The entries of the oldest segment, if that was asked for or there are too many segments, and most of what they hold is not needed any more.
     /// In a log that is needed as a whole, moving entries would only write it over and over.
     fn look_for_entries_to_move(&mut self) -> Option<Moving> {
+        if self.state.reclaiming.swap(false, Ordering::SeqCst)
+            && let Some(segment) = self.state.sparse_segment()
+        {
+            return Some(Moving { segment, entries: self.state.index.lock().entries_in(segment) });
+        }
         let last = self.last_segment().number;
         if std::mem::replace(&mut self.looked_at, last) == last {
             return None;

@@ -7,6 +7,7 @@ mod changes;
 mod elections;
 mod leases;
 mod network;
+mod retention;
 mod slow_disks;
 mod snapshots;
 
@@ -59,6 +60,8 @@ pub(crate) struct Cluster {
     pub(crate) nodes: BTreeMap<u64, Node>,
     directory: tempfile::TempDir,
     seed: u64,
+    /// For how long hosts wait for a silent node.
+    patience: Duration,
 }
 
 /// Runs a test in a runtime of one thread with a paused clock.
@@ -78,7 +81,7 @@ impl Cluster {
     /// Nodes 1 to `count`, all running and without groups.
     pub(crate) fn new(count: u64, seed: u64) -> Self {
         let directory = tempfile::tempdir().expect("a directory");
-        let mut cluster = Self { network: Network::new(seed), nodes: BTreeMap::new(), directory, seed };
+        let mut cluster = Self { network: Network::new(seed), nodes: BTreeMap::new(), directory, seed, patience: Duration::ZERO };
         (1..=count).for_each(|id| cluster.add_node(id, 1000));
         cluster
     }
@@ -96,6 +99,12 @@ impl Cluster {
         self.nodes
             .insert(id, Node { id, disk, machines, host: None, rate, starts: 0, round: Duration::from_millis(1) });
         self.boot(id);
+    }
+
+    /// Has all hosts wait so long for a silent node, also after a restart.
+    pub(crate) fn wait_for_absent_nodes(&mut self, patience: Duration) {
+        self.patience = patience;
+        self.nodes.values().flat_map(|node| &node.host).for_each(|host| host.wait_for_absent_nodes(patience));
     }
 
     fn snapshots(&self, id: u64) -> PathBuf {
@@ -118,6 +127,7 @@ impl Cluster {
             blocking: Blocking::Inline,
         };
         let host = Arc::new(RaftHost::connected(id, Arc::new(log), surroundings));
+        host.wait_for_absent_nodes(self.patience);
         self.network.plug_in(id, &host);
         node.host = Some(host);
     }
