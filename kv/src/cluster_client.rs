@@ -23,6 +23,9 @@ pub trait ClusterClient: Send + Sync {
     /// Sets a cluster setting, or resets it.
     fn put_setting(&self, setting: Setting) -> BoxFuture<'_, Result<()>>;
 
+    /// Raises a cluster version that nodes hold. Refused unless every member is live and knows the newest one.
+    fn finalize_upgrade(&self) -> BoxFuture<'_, Result<()>>;
+
     /// Drains or decommissions a node, or takes it back.
     fn set_node_state(&self, set: SetNodeState) -> BoxFuture<'_, Result<()>>;
 

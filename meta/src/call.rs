@@ -87,6 +87,7 @@ impl Meta {
             call::Body::ClaimVolume(claim) => Box::pin(self.claim_volume(claim)).await.map(Body::Claimed),
             call::Body::Damage(damage) => Ok(self.note_damage(damage).await?.map_or(done(0), Body::Successor)),
             call::Body::PutEvent(job) => Box::pin(self.put_event(job)).await.map(done),
+            call::Body::FinalizeUpgrade(_) => Box::pin(self.finalize_upgrade()).await.map(|()| done(0)),
             call::Body::RenewLease(node) => Box::pin(self.grant_lease(node)).await.map(Body::Lease),
             call::Body::LeaseHolders(silent) => {
                 Ok(Body::LeaseHolders(LeaseHolders { holders: Box::pin(self.lease_holders(silent.holders)).await? }))

@@ -1,19 +1,29 @@
 //! Raising the cluster version, on the leader of the meta group.
 //!
 //! The version is stored as a cluster setting, which binaries of every version replicate and keep. Heartbeats say what each
-//! node's binary knows; the leader raises the version to the lowest of these once it has a recent one of every member.
+//! node's binary knows; the leader raises the version to the lowest of these once it has a recent one of every member. A node that
+//! *holds* the version allows no higher one than it has, until an operator finalizes the upgrade. That leaves no mark but the raised version,
+//! so a node that keeps its flag holds the next upgrade too.
 //!
 //! A cluster from before join tokens has none, so each upgraded node makes its own. All adopt that of the member with the lowest
 //! id, and the version that requires the token is raised only after each has reported it.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use proto::{
     ClusterVersion,
     meta::{NodeHeartbeat, NodeState, Setting},
 };
 
-use crate::{registry::LIVE_MS, state::State};
+use crate::{
+    Error, Meta,
+    registry::{HEARTBEAT_MS, LIVE_MS},
+    state::State,
+};
+
+/// Looks at the reports before an upgrade is not finalized. Together they outlast a heartbeat, since a new leader has none.
+const FINALIZE_LOOKS: u32 = 15;
+const FINALIZE_PAUSE: Duration = Duration::from_millis(HEARTBEAT_MS / 10);
 
 /// The setting that holds the cluster version. ALTER SYSTEM does not know it.
 pub(crate) const CLUSTER_VERSION: &str = "cluster_version";
@@ -45,7 +55,10 @@ pub(crate) struct Binaries {
 #[derive(Debug)]
 struct Report {
     at_ms: u64,
+    /// To which the cluster may rise by itself.
     version: ClusterVersion,
+    /// The newest that the binary knows.
+    known: ClusterVersion,
     join_token: String,
 }
 
@@ -53,19 +66,20 @@ impl Binaries {
     pub(crate) fn note(&mut self, node: u64, heartbeat: &NodeHeartbeat, now_ms: u64) {
         let version = ClusterVersion::from_wire(heartbeat.binary_version);
         self.since_ms.get_or_insert(now_ms);
-        self.reports.insert(node, Report { at_ms: now_ms, version, join_token: heartbeat.join_token.clone() });
+        let known = ClusterVersion(heartbeat.statistics.map_or(0, |said| said.binary_version)).max(version);
+        self.reports.insert(node, Report { at_ms: now_ms, version, known, join_token: heartbeat.join_token.clone() });
     }
 
-    /// The report of every member in the order of their ids; `None` if one is silent, since it may come back with any binary.
+    /// The report of every member in the order of their ids. Fails with one that is silent, since it may come back with any binary.
     /// A silent one that is being decommissioned does not count: it may hold a shard that only a later version can abandon.
-    fn of_members(&self, state: &State, now_ms: u64) -> Option<Vec<&Report>> {
+    fn of_members(&self, state: &State, now_ms: u64) -> Result<Vec<(u64, &Report)>, u64> {
         let members = state.nodes.values().filter(|node| node.state() != NodeState::Gone);
         let recent = |report: &&Report| now_ms.saturating_sub(report.at_ms) < LIVE_MS;
         let has_heard_all = self.since_ms.is_some_and(|since_ms| now_ms.saturating_sub(since_ms) >= LIVE_MS);
-        let reports = members.map(|node| (node.state(), self.reports.get(&node.id).filter(recent)));
-        let counted =
-            reports.filter(|(is, report)| report.is_some() || !has_heard_all || *is != NodeState::Decommissioning);
-        counted.map(|(_, report)| report).collect()
+        let reports = members.map(|node| (node, self.reports.get(&node.id).filter(recent)));
+        let counted = reports
+            .filter(|(node, report)| report.is_some() || !has_heard_all || node.state() != NodeState::Decommissioning);
+        counted.map(|(node, report)| Ok((node.host(), report.ok_or(node.host())?))).collect()
     }
 
     /// The join token that all nodes are to adopt, while the cluster does not require one yet.
@@ -73,7 +87,7 @@ impl Binaries {
         if state.cluster_version() >= ClusterVersion::JOIN_TOKENS {
             return None;
         }
-        Some(self.of_members(state, now_ms)?.first()?.join_token.clone())
+        Some(self.of_members(state, now_ms).ok()?.first()?.1.join_token.clone())
     }
 
     /// The version to raise the cluster to, if there is one.
@@ -81,10 +95,45 @@ impl Binaries {
         if state.cluster_version() >= ClusterVersion::NEWEST {
             return None;
         }
-        let reports = self.of_members(state, now_ms)?;
-        let lowest = reports.iter().map(|report| report.version).min()?.min(ClusterVersion::NEWEST);
-        let share_token = reports.windows(2).all(|pair| pair[0].join_token == pair[1].join_token);
-        (lowest > state.cluster_version() && share_token).then_some(lowest)
+        let reports = self.of_members(state, now_ms).ok()?;
+        let lowest = reports.iter().map(|(_, report)| report.version).min()?.min(ClusterVersion::NEWEST);
+        (lowest > state.cluster_version() && share_token(&reports)).then_some(lowest)
+    }
+
+    /// Says why the cluster cannot be raised to the newest version, whoever holds it.
+    fn check_upgraded(&self, state: &State, now_ms: u64) -> Result<(), String> {
+        let reports = self.of_members(state, now_ms).map_err(|node| format!("node {node} does not answer"))?;
+        if let Some((node, _)) = reports.iter().find(|(_, report)| report.known < ClusterVersion::NEWEST) {
+            return Err(format!("node {node} runs an older binary"));
+        }
+        share_token(&reports).then_some(()).ok_or_else(|| "the nodes have no common join token yet".to_owned())
+    }
+}
+
+fn share_token(reports: &[(u64, &Report)]) -> bool {
+    reports.windows(2).all(|pair| pair[0].1.join_token == pair[1].1.join_token)
+}
+
+impl Meta {
+    /// Raises the cluster version to the newest, unless it is there already.
+    pub(crate) async fn finalize_upgrade(&self) -> Result<(), Error> {
+        let mut obstacle = String::new();
+        for _ in 0..FINALIZE_LOOKS {
+            self.check_leads()?;
+            let state = self.inner.shared.read(State::clone);
+            if state.cluster_version() >= ClusterVersion::NEWEST {
+                return Ok(());
+            }
+            let checked = self.inner.registry.lock().binaries.check_upgraded(&state, self.inner.clock.uptime_ms());
+            let Err(reason) = checked else {
+                self.raise_version(ClusterVersion::NEWEST).await?;
+                tracing::info!(version = %ClusterVersion::NEWEST, "the upgrade is finalized: the cluster version is raised");
+                return Ok(());
+            };
+            obstacle = reason;
+            tokio::time::sleep(FINALIZE_PAUSE).await;
+        }
+        Err(Error::Refused(format!("the upgrade cannot be finalized: {obstacle}")))
     }
 }
 
@@ -92,7 +141,7 @@ impl Binaries {
 mod tests {
     use std::sync::Arc;
 
-    use proto::meta::{Command, Node, command};
+    use proto::meta::{Command, Node, NodeStatistics, command};
 
     use super::*;
     use crate::commands::change;
@@ -123,6 +172,19 @@ mod tests {
         assert_eq!(binaries.next_version(&state, 0), Some(newest));
         binaries.note(1, &beat(newest.0, "a"), LIVE_MS);
         assert_eq!(binaries.next_version(&state, LIVE_MS), None, "node 2 may have been downgraded since");
+    }
+
+    #[test]
+    fn one_node_holds_the_version_and_finalizing_needs_every_member() {
+        let state = cluster(&[NodeState::Active, NodeState::Active]);
+        let (mut binaries, newest) = (Binaries::default(), ClusterVersion::NEWEST);
+        let statistics = Some(NodeStatistics { binary_version: newest.0, ..NodeStatistics::default() });
+        binaries.note(1, &NodeHeartbeat { statistics, ..beat(ClusterVersion::OLDEST.0, "a") }, 0);
+        assert_eq!(binaries.check_upgraded(&state, 0), Err("node 2 does not answer".to_owned()));
+        binaries.note(2, &beat(newest.0 - 1, "a"), 0);
+        assert_eq!(binaries.check_upgraded(&state, 0), Err("node 2 runs an older binary".to_owned()));
+        binaries.note(2, &beat(newest.0, "a"), 0);
+        assert_eq!((binaries.next_version(&state, 0), binaries.check_upgraded(&state, 0)), (None, Ok(())));
     }
 
     #[test]

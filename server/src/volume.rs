@@ -57,6 +57,7 @@ pub(crate) struct VolumeOptions {
     fragment_memory: QueryMemory,
     columnar_bytes: usize,
     columnar_disk_bytes: Option<usize>,
+    holds_version: bool,
     /// With a shared volume.
     pub(crate) link: Option<EpochLink>,
 }
@@ -71,6 +72,7 @@ impl VolumeOptions {
             fragment_memory: QueryMemory::new(share(config, config.query_bytes / 2), Some(spill))?,
             columnar_bytes: share(config, config.columnar_bytes),
             columnar_disk_bytes: config.columnar_disk_bytes,
+            holds_version: config.hold_cluster_version,
             link: None,
         })
     }
@@ -220,6 +222,7 @@ impl Opened {
         let Membership { identity, nodes, record, directory, join, token, version, .. } = membership;
         let peers = Arc::new(Peers::new(nodes, directory.clone(), identity, token));
         let place = place(record, version, Arc::clone(&engine) as Arc<dyn Engine>, Some(&peers));
+        let place = Place { holds_version: options.holds_version, ..place };
         let served = Arc::new(Served { hub, peers, engine: Arc::default() });
         let disk = Disk { directory, engine, space, served, is_damaged: AtomicBool::new(false) };
         Ok(Self { disk, place, options, join })
@@ -396,9 +399,9 @@ fn place(record: NodeRecord, version: ClusterVersion, engine: Arc<dyn Engine>, p
     let Some(peers) = peers else {
         let cluster_id = format!("{:032x}", rand::random::<u128>());
         let meta_members = vec![record.id];
-        let (incarnation, founds, peers) = (1, true, None);
+        let (incarnation, founds, holds_version, peers) = (1, true, false, None);
         let meta = Arc::new(NobodyElse);
-        return Place { record, incarnation, founds, cluster_id, meta_members, version, engine, clock, meta, peers };
+        return Place { record, incarnation, founds, cluster_id, meta_members, version, holds_version, engine, clock, meta, peers };
     };
     let identity = peers.identity.lock().clone();
     Place {
@@ -407,6 +410,7 @@ fn place(record: NodeRecord, version: ClusterVersion, engine: Arc<dyn Engine>, p
         cluster_id: identity.cluster_id,
         meta_members: identity.meta_members,
         version,
+        holds_version: false,
         record,
         engine,
         clock,

@@ -99,6 +99,12 @@ impl RemoteMeta {
         Ok(upgrade::parse(stored.and_then(|setting| setting.value.as_deref())))
     }
 
+    /// Raises the cluster version to the newest that the leader's binary knows, although nodes hold it.
+    #[boxed::future]
+    pub async fn finalize_upgrade(&self) -> kv::Result<()> {
+        ask!(self, call::Body::FinalizeUpgrade(Empty {}), Done).map(|Empty {}| ())
+    }
+
     /// Sets a cluster setting, or resets it.
     #[boxed::future]
     pub async fn put_setting(&self, name: String, value: Option<String>) -> kv::Result<()> {

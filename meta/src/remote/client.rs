@@ -119,6 +119,10 @@ impl ClusterClient for RemoteMeta {
         Box::pin(self.put_setting(setting.name, setting.value))
     }
 
+    fn finalize_upgrade(&self) -> BoxFuture<'_, kv::Result<()>> {
+        Box::pin(self.finalize_upgrade())
+    }
+
     fn set_node_state(&self, set: SetNodeState) -> BoxFuture<'_, kv::Result<()>> {
         Box::pin(self.set_node_state(set))
     }

@@ -142,9 +142,12 @@ impl RemoteMeta {
         let leads = source.leads();
         let news = Some(&leads).filter(|leads| said.leads.as_ref() != Some(*leads));
         let shards = news.map(|leads| Shards { shards: leads.iter().copied().collect() });
-        let (node, statistics) = (Some(source.node()), Some(source.statistics()));
+        let (adopted, newest) = (self.cluster_version().0, ClusterVersion::NEWEST.0);
+        let statistics = NodeStatistics { cluster_version: adopted, binary_version: newest, ..source.statistics() };
+        // Any leader then leaves the version alone, also one whose binary knows nothing of holding it.
+        let binary_version = if statistics.holds_version { adopted } else { newest };
+        let (node, statistics) = (Some(source.node()), Some(statistics));
         let uses = said.lasting_uses(source.users());
-        let binary_version = ClusterVersion::NEWEST.0;
         let agreed = self.cluster_version() >= ClusterVersion::JOIN_TOKENS;
         let join_token = if agreed { String::new() } else { source.join_token() };
         let loads = said.changed_loads(source.loads());

@@ -216,6 +216,8 @@ pub enum AlterSystem {
     },
     /// SPLIT SHARD, MERGE SHARD, MOVE SHARD, CANCEL JOB, REBALANCE.
     Place(proto::meta::Order),
+    /// FINALIZE UPGRADE.
+    FinalizeUpgrade,
     /// ABANDON SHARD, by its number.
     AbandonShard(u64),
     /// RELEASE PROTECTED TIMESTAMP, by its name.

@@ -33,6 +33,7 @@ pub(crate) struct NodeHeartbeat {
     pub(crate) peers: Option<Arc<dyn Peers>>,
     pub(crate) heard: Arc<Mutex<Heard>>,
     pub(crate) catch_up: Arc<CatchUp>,
+    pub(crate) holds_version: bool,
     /// When it started, and for which time.
     pub(crate) since: Instant,
     pub(crate) life: u64,
@@ -71,6 +72,8 @@ impl HeartbeatSource for NodeHeartbeat {
             clock_offset_ms: self.meta.clock_offset_ms(),
             stopping: self.raft.is_stopping(),
             catching_up: self.catch_up.is_under_way(),
+            holds_version: self.holds_version,
+            ..NodeStatistics::default()
         }
     }
 

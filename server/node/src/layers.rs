@@ -68,6 +68,8 @@ pub struct Place {
     pub meta_members: Vec<u64>,
     /// The cluster version that it heard of last, or that of the cluster that it founds.
     pub version: ClusterVersion,
+    /// Whether it keeps the version from rising until an operator finalizes the upgrade.
+    pub holds_version: bool,
     /// The state of all groups.
     pub engine: Arc<dyn Engine>,
     /// What timestamps follow.
@@ -106,7 +108,7 @@ impl Layers {
         let meta = start_meta(&raft, &place).await?;
         meta.adopt_version(place.version);
         hub.serve_meta(meta.clone());
-        let Place { record, incarnation, cluster_id, engine, clock, peers, .. } = place;
+        let Place { record, incarnation, cluster_id, holds_version, engine, clock, peers, .. } = place;
         let oracle = Arc::new(MetaOracle(meta.clone()));
         let node = Node::open(Environment::new(Arc::clone(&engine), Arc::clone(&raft), oracle)).await?;
         found(&raft, &meta, &node, &record, cluster_id).await?;
@@ -143,6 +145,7 @@ impl Layers {
             peers: peers.clone(),
             heard: Default::default(),
             catch_up: Arc::clone(&catch_up),
+            holds_version,
             since: Instant::now(),
             life: incarnation,
         };

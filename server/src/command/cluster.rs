@@ -3,6 +3,7 @@
 use std::{
     collections::BTreeMap,
     io::{self, Write},
+    time::Duration,
 };
 
 use clap::Subcommand;
@@ -16,6 +17,10 @@ use super::{
     table::write_json,
 };
 
+/// Looks at whether the nodes have adopted a finalized version, and the pause between them. Each does with its next heartbeat.
+const ADOPTION_LOOKS: u32 = 150;
+const ADOPTION_PAUSE: Duration = Duration::from_millis(200);
+
 /// What to do with the cluster.
 #[derive(Clone, Debug, Subcommand)]
 pub enum ClusterCommand {
@@ -26,6 +31,11 @@ pub enum ClusterCommand {
         /// Print JSON
         #[arg(long)]
         json: bool,
+    },
+    /// Raises the cluster version that --hold-cluster-version holds; no node can go back to the older binary afterwards
+    Finalize {
+        #[command(flatten)]
+        target: Target,
     },
 }
 
@@ -40,6 +50,10 @@ pub(crate) struct ClusterStatus {
     pub(crate) nodes_catching_up: Vec<i64>,
     pub(crate) meta_leader: Option<i64>,
     pub(crate) meta_members: Vec<i64>,
+    /// `None` if older binaries keep it from being told.
+    pub(crate) cluster_version: Option<i64>,
+    /// The nodes that keep it from rising to one that their binaries know.
+    pub(crate) version_held_by: Vec<i64>,
     /// The cluster's own; tables may have another.
     pub(crate) replication_factor: u32,
     pub(crate) shards: usize,
@@ -65,7 +79,10 @@ impl ClusterCommand {
     /// Does it.
     #[boxed::future]
     pub async fn run(&self) -> Result<(), CommandError> {
-        let Self::Status { target, json } = self;
+        let (target, json) = match self {
+            Self::Status { target, json } => (target, json),
+            Self::Finalize { target } => return finalize(&target.connect().await?).await,
+        };
         let status = ClusterStatus::read(&target.connect().await?).await?;
         let mut out = io::stdout().lock();
         if *json {
@@ -75,6 +92,21 @@ impl ClusterCommand {
         }
         Ok(())
     }
+}
+
+/// Finalizes an upgrade, and waits until the live nodes use the new version.
+async fn finalize(client: &Client) -> Result<(), CommandError> {
+    client.batch_execute("ALTER SYSTEM FINALIZE UPGRADE").await?;
+    for _ in 0..ADOPTION_LOOKS {
+        let live: Vec<NodeRow> = nodes(client).await?.into_iter().filter(|node| node.live).collect();
+        if let Some(version) = live.iter().map(|node| node.binary_version).min().flatten()
+            && live.iter().all(|node| node.cluster_version >= Some(version))
+        {
+            return Ok(writeln!(io::stdout(), "the cluster version is {version}")?);
+        }
+        tokio::time::sleep(ADOPTION_PAUSE).await;
+    }
+    Err(CommandError::Given("the upgrade is finalized, but not every node uses the new version yet".to_owned()))
 }
 
 /// A volume that has a successor counts among the replicas of its shards until they are rebuilt, and has none of them.
@@ -114,12 +146,15 @@ impl ClusterStatus {
         let meta_members: Vec<i64> = nodes.iter().filter(|node| node.meta.is_some()).map(|node| node.node_id).collect();
         let survivals: Vec<_> =
             shards.iter().map(|shard| survival(&nodes, &shard.replicas).filter(|_| !shard.is_offline)).collect();
+        let holds = |node: &&NodeRow| node.holds_version == Some(true) && node.binary_version > node.cluster_version;
         let mut shards_by_survival = BTreeMap::new();
         survivals.iter().for_each(|loss| *shards_by_survival.entry(survival_name(*loss)).or_default() += 1);
         Ok(Self {
             live_nodes: nodes.iter().filter(|node| node.live).count(),
             nodes_with_wrong_clocks: nodes.iter().filter(|node| node.is_clock_off()).map(|node| node.node_id).collect(),
             nodes_catching_up: nodes.iter().filter(|node| node.catching_up).map(|node| node.node_id).collect(),
+            cluster_version: nodes.iter().filter_map(|node| node.cluster_version).max(),
+            version_held_by: nodes.iter().filter(holds).map(|node| node.node_id).collect(),
             meta_leader: meta("leader"),
             survives: survival_name(survivals.into_iter().fold(survival(&nodes, &meta_members), Option::min)),
             shards_by_survival,
@@ -177,7 +212,17 @@ impl ClusterStatus {
         writeln!(out, "running jobs        {}", self.running_jobs)?;
         let each: Vec<String> =
             self.shards_by_survival.iter().map(|(loss, shards)| format!("{loss} {shards}")).collect();
-        writeln!(out, "survives loss of    {} (shards: {})", self.survives, each.join(", "))
+        writeln!(out, "survives loss of    {} (shards: {})", self.survives, each.join(", "))?;
+        writeln!(out, "cluster version     {}", self.version())
+    }
+
+    fn version(&self) -> String {
+        let holders: Vec<String> = self.version_held_by.iter().map(ToString::to_string).collect();
+        match self.cluster_version {
+            None => "that of an older binary, which still runs".to_owned(),
+            Some(version) if holders.is_empty() => version.to_string(),
+            Some(version) => format!("{version}, held by nodes {} until `sharddb cluster finalize`", holders.join(", ")),
+        }
     }
 }
 

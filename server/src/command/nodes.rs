@@ -70,6 +70,9 @@ pub(super) struct NodeRow {
     pub(super) gateway: bool,
     pub(super) clock_offset_ms: Option<i64>,
     pub(super) catching_up: bool,
+    pub(super) cluster_version: Option<i64>,
+    pub(super) binary_version: Option<i64>,
+    pub(super) holds_version: Option<bool>,
 }
 
 impl NodeRow {
@@ -133,6 +136,9 @@ pub(super) async fn nodes(client: &Client) -> Result<Vec<NodeRow>, CommandError>
             gateway: row.try_get("gateway").unwrap_or(false),
             clock_offset_ms: row.try_get("clock_offset_ms").unwrap_or(None),
             catching_up: row.try_get("catching_up").unwrap_or(false),
+            cluster_version: row.try_get("cluster_version").unwrap_or(None),
+            binary_version: row.try_get("binary_version").unwrap_or(None),
+            holds_version: row.try_get("holds_version").unwrap_or(None),
         })
     };
     rows.iter().map(row).collect()

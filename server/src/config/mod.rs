@@ -155,6 +155,9 @@ struct Settings {
     /// Seconds that open transactions have to finish when the server stops [default: 10]
     #[arg(long, env = "SHARDDB_STOP_GRACE", value_name = "SECONDS")]
     stop_grace: Option<u64>,
+    /// Keep the cluster version from rising until `sharddb cluster finalize`, so that an upgrade can be taken back
+    #[arg(long, env = "SHARDDB_HOLD_CLUSTER_VERSION", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
+    hold_cluster_version: Option<bool>,
     /// What is logged to stderr: error, warn, info, debug, trace, or rules such as info,sharddb_kv=debug [default: info]
     #[arg(long, env = "SHARDDB_LOG", value_name = "LEVEL")]
     log: Option<String>,
@@ -273,6 +276,8 @@ pub struct Config {
     pub columnar_disk_bytes: Option<usize>,
     /// Time that open transactions have to finish when the server stops.
     pub stop_grace: Duration,
+    /// Whether the cluster version rises only when an operator finalizes the upgrade.
+    pub hold_cluster_version: bool,
     /// What is logged.
     pub log: LogOptions,
     /// The default of `log_min_duration_statement`.
@@ -351,6 +356,7 @@ impl Settings {
             columnar_mb: self.columnar_mb.or(lower.columnar_mb),
             columnar_disk_mb: self.columnar_disk_mb.or(lower.columnar_disk_mb),
             stop_grace: self.stop_grace.or(lower.stop_grace),
+            hold_cluster_version: self.hold_cluster_version.or(lower.hold_cluster_version),
             log: self.log.or(lower.log),
             log_format: self.log_format.or(lower.log_format),
             slow_statement_ms: self.slow_statement_ms.or(lower.slow_statement_ms),
@@ -418,6 +424,7 @@ impl Settings {
             columnar_disk_bytes: self.columnar_disk_mb.map(from_megabytes),
             memtable_bytes: memory.memtable_bytes(),
             stop_grace: Duration::from_secs(self.stop_grace.unwrap_or(10)),
+            hold_cluster_version: self.hold_cluster_version.unwrap_or(false),
             log: LogOptions {
                 rules: self.log.unwrap_or_else(|| "info".to_owned()),
                 format: self.log_format.unwrap_or_default(),

@@ -171,6 +171,7 @@ impl Machine {
             meta_members: identity.meta_members,
             // Heartbeats raise it, as after an upgrade.
             version: proto::ClusterVersion::OLDEST,
+            holds_version: false,
             engine,
             clock: Arc::clone(&self.clocks) as Arc<dyn meta::Clock>,
             meta: Arc::new(endpoint.clone()),

@@ -23,6 +23,9 @@ pub(super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<AlterSystem>> {
     if let Some(order) = order(cursor)? {
         return Ok(Some(AlterSystem::Place(order)));
     }
+    if cursor.take_all(&["finalize", "upgrade"]) {
+        return Ok(Some(AlterSystem::FinalizeUpgrade));
+    }
     if cursor.take_all(&["abandon", "shard"]) {
         return Ok(Some(AlterSystem::AbandonShard(number(cursor, "shard")?)));
     }

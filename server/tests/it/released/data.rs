@@ -17,7 +17,7 @@ use crate::{
     cluster::{Cluster, eventually, metric},
     ports,
     process::{Directory, Process, command, directory, start_arguments},
-    protocol::server::ask,
+    protocol::server::{ask, state},
     psql::psql,
     raw::Raw,
 };
@@ -54,12 +54,16 @@ fn unpack(archive: &Path) -> Directory {
 
 /// Starts the node of this number. Its roles have passwords, which the check does not know.
 fn start(place: &Directory, number: usize, rpc: &str) -> Process {
+    start_with(place, number, rpc, &[])
+}
+
+fn start_with(place: &Directory, number: usize, rpc: &str, flags: &[&str]) -> Process {
     let data = place.path().join(format!("n{number}"));
     let mut arguments = start_arguments(&data);
     let at = arguments.iter().position(|argument| argument == "--rpc-addr").expect("the option") + 1;
     rpc.clone_into(&mut arguments[at]);
     let mut start = command();
-    start.args(arguments).args(["--auth", "trust"]);
+    start.args(arguments).args(["--auth", "trust"]).args(flags);
     if fs::read_to_string(data.join("ENGINE")).is_ok_and(|engine| engine.starts_with("fjall")) {
         start.args(["--engine", "fjall"]);
     }
@@ -73,10 +77,10 @@ fn start(place: &Directory, number: usize, rpc: &str) -> Process {
 }
 
 /// Starts the first so many of the three nodes at once: each waits for a majority.
-fn start_together(place: &Directory, count: usize) -> Vec<Process> {
+fn start_together(place: &Directory, count: usize, flags: &[&str]) -> Vec<Process> {
     thread::scope(|scope| {
         let starting: Vec<_> =
-            (0..count).map(|at| scope.spawn(move || start(place, at + 1, RPC_ADDRESSES[at]))).collect();
+            (0..count).map(|at| scope.spawn(move || start_with(place, at + 1, RPC_ADDRESSES[at], flags))).collect();
         starting.into_iter().map(|node| node.join().expect("it has started")).collect()
     })
 }
@@ -129,7 +133,7 @@ fn upgrade_three_nodes(format: u32, while_mixed: impl FnOnce(&Process)) {
     let Some(folder) = fixtures(format) else { return };
     let (place, released) = (unpack(&folder.join("three-nodes.tar.xz")), format!("{format}\n"));
     let _addresses = claim_addresses();
-    let mut nodes = start_together(&place, 2);
+    let mut nodes = start_together(&place, 2, &[]);
     check(&folder, "check", &nodes[1]);
     assert!(nodes.iter().all(|node| format_at(node) == u64::from(format)), "node 3 may come back with the old binary");
     assert!(formats(&place).iter().all(|format| *format == released));
@@ -147,7 +151,7 @@ fn upgrade_three_nodes(format: u32, while_mixed: impl FnOnce(&Process)) {
 
     // From now on connections prove the token.
     drop(nodes);
-    Cluster { nodes: start_together(&place, 3) }.settle();
+    Cluster { nodes: start_together(&place, 3, &[]) }.settle();
 }
 
 #[test]
@@ -196,6 +200,35 @@ fn three_nodes_of_format_3_open_whole_and_the_version_rises_with_the_last() {
 #[test]
 fn three_nodes_of_format_4_open_whole_and_their_slot_can_be_read() {
     upgrade_three_nodes(4, check_unread_slot);
+}
+
+#[test]
+fn a_held_version_rises_only_when_the_upgrade_is_finalized() {
+    let Some(folder) = fixtures(4) else { return };
+    let place = unpack(&folder.join("three-nodes.tar.xz"));
+    let _addresses = claim_addresses();
+    let mut cluster = Cluster { nodes: start_together(&place, 2, &["--hold-cluster-version"]) };
+    assert!(cluster.refusal(&["cluster", "finalize"]).contains("does not answer"));
+
+    // The meta group's leader decides about the version with each heartbeat, so it has by the time that it shows all three.
+    cluster.nodes.push(start(&place, 3, RPC_ADDRESSES[2]));
+    let mut session = Raw::session(cluster.nodes[2].sql);
+    let upgraded = "select count(*) from sharddb.nodes where live and binary_version > cluster_version and not catching_up";
+    eventually("all run the new binary", || ask(&mut session, upgraded) == "3");
+    let status = cluster.json(&["cluster", "status"]);
+    assert_eq!((&status["cluster_version"], &status["version_held_by"]), (&3.into(), &vec![1, 2].into()));
+    ask(&mut session, "create table held (id int); create policy positive on held using (id > 0); create role holder");
+    assert_eq!(formats(&place), ["4\n"; 3]);
+    ask(&mut session, "set role holder");
+    assert_eq!(state(&session.query("alter system finalize upgrade")), "42501");
+
+    for _ in 0..2 {
+        assert!(cluster.run(&["cluster", "finalize"]).status.success());
+    }
+    eventually("the version is raised", || cluster.nodes.iter().all(is_upgraded));
+    assert!(formats(&place).iter().all(|format| *format == format!("{NEWEST_FORMAT}\n")));
+    let is_held = || cluster.json(&["cluster", "status"])["version_held_by"] != serde_json::json!([]);
+    eventually("nobody holds it", || !is_held());
 }
 
 #[test]

@@ -94,6 +94,8 @@ fn node(id: u64, mut volumes: Vec<Volume<'_>>, answer: &Nodes) -> Option<Vec<Dat
     };
     let sum = |part: fn(&NodeReport) -> u64| number(volumes.iter().map(|(_, report)| part(report)).sum());
     let [disk_free, disk_total] = disks(&volumes);
+    // An older binary does not tell them, nor does it pass them on as the meta group's leader.
+    let versions = report.statistics.filter(|said| said.binary_version != 0);
     Some(vec![
         number(id),
         Datum::text(serving.sql_addr.as_str()),
@@ -112,6 +114,9 @@ fn node(id: u64, mut volumes: Vec<Volume<'_>>, answer: &Nodes) -> Option<Vec<Dat
         Datum::Bool(serving.gateway),
         report.statistics.map_or(Datum::Null, |said| Datum::Int8(said.clock_offset_ms)),
         Datum::Bool(volumes.iter().any(|(_, of)| of.live && of.statistics.is_some_and(|said| said.catching_up))),
+        versions.map_or(Datum::Null, |said| number(said.cluster_version.into())),
+        versions.map_or(Datum::Null, |said| number(said.binary_version.into())),
+        versions.map_or(Datum::Null, |said| Datum::Bool(said.holds_version)),
     ])
 }
 

@@ -7,7 +7,7 @@ use catalog_store::jobs;
 use plan::{AlterSystem, NodeAction};
 use proto::{
     ClusterVersion, ShardId,
-    meta::{Node, NodeReport, NodeState, Order, SetNodeState, Setting, order::Kind},
+    meta::{Node, NodeReport, NodeState, Nodes, Order, SetNodeState, Setting, order::Kind},
 };
 use settings::{normalize, parameter, parameters, unrecognized};
 use sql_error::{Notice, SqlError, SqlResult, SqlState};
@@ -84,6 +84,11 @@ impl SessionState {
                     notices.push(Notice::plain(format!("job {job} has begun; sharddb.jobs shows how it ends")));
                 }
             }
+            AlterSystem::FinalizeUpgrade => {
+                permit(allowed, || "permission denied to finalize an upgrade".to_owned())?;
+                check_meta_leader(&cluster.nodes().await?)?;
+                cluster.finalize_upgrade().await?;
+            }
             AlterSystem::AbandonShard(shard) => {
                 permit(allowed, || format!("permission denied to abandon shard {shard}"))?;
                 self.engine.client().abandon_shard(ShardId(*shard)).await?;
@@ -136,6 +141,15 @@ fn check_change(set: SetNodeState, reports: &[NodeReport]) -> SqlResult<()> {
         return Err(error.with_hint("Restart the node with another of its data directories first."));
     }
     Ok(())
+}
+
+/// Refuses to finalize an upgrade through a leader of the meta group whose binary does not know that call.
+fn check_meta_leader(nodes: &Nodes) -> SqlResult<()> {
+    let is_older = |report: &NodeReport| report.statistics.is_some_and(|said| said.binary_version == 0);
+    let mut older = nodes.nodes.iter().filter(|report| is_older(report)).flat_map(|report| &report.node);
+    let Some(leader) = older.find(|node| node.id == nodes.meta_leader) else { return Ok(()) };
+    let message = format!("the upgrade cannot be finalized: node {} runs an older binary", leader.owner());
+    Err(SqlError::new(SqlState::ObjectNotInPrerequisiteState, message))
 }
 
 fn permit(allowed: bool, message: impl FnOnce() -> String) -> SqlResult<()> {
