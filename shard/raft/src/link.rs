@@ -187,20 +187,39 @@ impl RaftNetworkV2<Types> for Link {
     {
         let (link, in_bulk) = (self.clone(), Arc::default());
         let (channel, follower) = (Arc::clone(&self.channel), Arc::<Mutex<Follower>>::default());
-        let flush = Arc::clone(&channel.flush);
+        let (flush, matched) = (Arc::clone(&channel.flush), Arc::<Mutex<Option<EntryId>>>::default());
+        let (group, target, known) = (channel.group, self.target, Arc::clone(&matched));
         let appends =
             Batcher::stream(input, Arc::clone(&follower), flush, move || channel.note_loss()).map(move |request| {
                 let (follower, last, sent) =
                     (Arc::clone(&follower), request.entries.last().map(|entry| entry.log_id), Instant::now());
-                link.append(&request, &in_bulk).inspect(move |answer| {
-                    if let (Ok(Ok(_)), Some(last)) = (answer, last) {
+                let matched_before = *known.lock();
+                link.append(&request, &in_bulk).map(move |answer| {
+                    if let (Ok(Ok(_)), Some(last)) = (&answer, last) {
                         follower.lock().note_answer(last, sent.elapsed());
                     }
+                    (answer, matched_before)
                 })
             });
         let answers = appends.buffered(APPENDS_IN_FLIGHT_MAX);
-        let mut matched = None;
-        let answers = answers.map(move |answer| plausible(&mut matched, answer));
+        let answers = answers.map(move |(answer, matched_before)| {
+            let mut matched = matched.lock();
+            match &answer {
+                Ok(Ok(last)) => *matched = (*matched).max(*last),
+                Ok(Err(AppendError::Conflict { log_id, .. })) => match Refusal::of(*log_id, matched_before, *matched) {
+                    Refusal::Reordered => return Err(failed(&invalid("a refusal of entries that have come since"))),
+                    Refusal::Reverted => tracing::error!(
+                        group = group.0,
+                        node = target,
+                        index = log_id.index,
+                        "a follower has lost log entries that it had acknowledged; decommission its node"
+                    ),
+                    Refusal::Unmatched => {}
+                },
+                _ => {}
+            }
+            answer
+        });
         Box::pin(async move { Ok(answers.boxed() as BoxStream<'s, _>) })
     }
 
@@ -242,17 +261,28 @@ impl RaftNetworkV2<Types> for Link {
     }
 }
 
-/// Entries that overtook those before them were refused for want of these, which have come since: that is no reversion of the
-/// follower's log, and is asked again.
-fn plausible(matched: &mut Option<EntryId>, answer: Appended) -> Appended {
-    match &answer {
-        Ok(Ok(last)) => *matched = (*matched).max(*last),
-        Ok(Err(AppendError::Conflict { log_id, .. })) if Some(*log_id) <= *matched => {
-            return Err(failed(&invalid("a refusal of entries that have come since")));
+/// Why a follower lacks the entry before those of a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Refusal {
+    /// It has never acknowledged that entry.
+    Unmatched,
+    /// The request has overtaken the one with that entry, which has come since. openraft would take it for a reversion, so it is
+    /// sent again instead.
+    Reordered,
+    /// It had acknowledged that entry before the request was sent, so its log has gone back. openraft hears of it, and asserts in
+    /// debug builds.
+    Reverted,
+}
+
+impl Refusal {
+    /// By what the follower had acknowledged when the request was sent, and has by now.
+    fn of(lacking: EntryId, matched_before: Option<EntryId>, matched: Option<EntryId>) -> Self {
+        match Some(lacking) {
+            lacking if lacking <= matched_before => Self::Reverted,
+            lacking if lacking <= matched => Self::Reordered,
+            _ => Self::Unmatched,
         }
-        _ => {}
     }
-    answer
 }
 
 fn lost(lost: Lost) -> RPCError<Types> {
@@ -265,4 +295,19 @@ fn failed(error: &io::Error) -> RPCError<Types> {
 
 fn nonsense() -> RPCError<Types> {
     failed(&invalid("an answer to another question"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::types::decode_id;
+
+    #[test]
+    fn only_what_was_acknowledged_after_a_request_left_can_have_been_overtaken() {
+        let id = |index| decode_id(&proto::raft::LogId { term: 1, node: 1, index });
+        let refusal = |lacking| Refusal::of(id(lacking), Some(id(5)), Some(id(8)));
+        let expected = [Refusal::Reverted, Refusal::Reordered, Refusal::Reordered, Refusal::Unmatched];
+        assert_eq!([5, 6, 8, 9].map(refusal), expected);
+        assert_eq!(Refusal::of(id(0), None, None), Refusal::Unmatched);
+    }
 }
