@@ -401,7 +401,19 @@ fn place(record: NodeRecord, version: ClusterVersion, engine: Arc<dyn Engine>, p
         let meta_members = vec![record.id];
         let (incarnation, founds, holds_version, peers) = (1, true, false, None);
         let meta = Arc::new(NobodyElse);
-        return Place { record, incarnation, founds, cluster_id, meta_members, version, holds_version, engine, clock, meta, peers };
+        return Place {
+            record,
+            incarnation,
+            founds,
+            cluster_id,
+            meta_members,
+            version,
+            holds_version,
+            engine,
+            clock,
+            meta,
+            peers,
+        };
     };
     let identity = peers.identity.lock().clone();
     Place {

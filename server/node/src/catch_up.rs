@@ -65,7 +65,11 @@ impl CatchUp {
             let (began, mut goals) = (Instant::now(), given_up.clone());
             let left = self.round(&mut goals).await;
             if left != Backlog::default() {
-                tracing::warn!(left.leaderless, left.behind, "replicas make no progress, and the node is ready without them");
+                tracing::warn!(
+                    left.leaderless,
+                    left.behind,
+                    "replicas make no progress, and the node is ready without them"
+                );
             }
             if left.behind > 0 || began.elapsed() < SHORT_ROUND {
                 break;
@@ -112,7 +116,8 @@ impl CatchUp {
     /// The groups that count on this volume's vote. The range map has the shards that were split off meanwhile, and not those that have left.
     fn voters(&self) -> Vec<GroupId> {
         let (map, own) = (self.client.ranges(), self.raft.node());
-        let shards = map.all().filter(|route| route.replicas.contains(&NodeId(own))).map(|route| GroupId(route.shard.0));
+        let shards =
+            map.all().filter(|route| route.replicas.contains(&NodeId(own))).map(|route| GroupId(route.shard.0));
         let meta = self.raft.group(meta::GROUP).filter(|group| group.members().voters.contains(&own));
         shards.chain(meta.map(|group| group.id())).collect()
     }

@@ -221,7 +221,9 @@ impl ClusterStatus {
         match self.cluster_version {
             None => "that of an older binary, which still runs".to_owned(),
             Some(version) if holders.is_empty() => version.to_string(),
-            Some(version) => format!("{version}, held by nodes {} until `sharddb cluster finalize`", holders.join(", ")),
+            Some(version) => {
+                format!("{version}, held by nodes {} until `sharddb cluster finalize`", holders.join(", "))
+            }
         }
     }
 }

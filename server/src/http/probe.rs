@@ -28,7 +28,8 @@ impl Probe {
             return trouble;
         }
         let look = async {
-            let nodes: Vec<Node> = volume.meta().nodes().await?.nodes.into_iter().filter_map(|report| report.node).collect();
+            let nodes: Vec<Node> =
+                volume.meta().nodes().await?.nodes.into_iter().filter_map(|report| report.node).collect();
             if let Some(reason) = taken_out(volume.id(), &nodes) {
                 return Ok(Some(reason));
             }

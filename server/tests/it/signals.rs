@@ -112,7 +112,12 @@ fn open_transactions_finish_and_no_further_one_begins() {
     assert_drained(&block.until_end());
     done(&failed.query("rollback to s; insert into t values (5); commit"));
     assert_drained(&failed.until_end());
-    done(&pipeline.batch(&[&raw::run("insert into t values (4)"), &sync(), &raw::run("insert into t values (8)"), &sync()]));
+    done(&pipeline.batch(&[
+        &raw::run("insert into t values (4)"),
+        &sync(),
+        &raw::run("insert into t values (8)"),
+        &sync(),
+    ]));
     assert_drained(&pipeline.until_end());
 
     let (status, directory) = process.wait();

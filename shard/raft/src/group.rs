@@ -25,6 +25,7 @@ use crate::{
     link::Channel,
     log::{GroupId, LogError},
     replica::{Leadership, Replica, ended},
+    snapshot::Incoming,
     state_machine::Driver,
     types::{Command, Leader, Types},
 };
@@ -271,5 +272,6 @@ impl Group {
     /// Ends the group's tasks.
     pub(crate) fn abandon(&self) {
         self.replica.tasks.lock().drain(..).for_each(|task| task.abort());
+        self.replica.incoming.lock().iter().for_each(Incoming::abort);
     }
 }

@@ -34,7 +34,7 @@ use crate::{
     log_lengths::LogLengths,
     predecessor::Predecessor,
     room::Room,
-    snapshot::{Offers, clean},
+    snapshot::{Offers, Partials},
     state_machine::{Driver, StateMachine},
     store::GroupLog,
     support::Support,
@@ -56,6 +56,7 @@ pub(crate) struct Host {
     pub(crate) surroundings: Env,
     pub(crate) support: Support,
     pub(crate) offers: Offers,
+    pub(crate) partials: Partials,
     pub(crate) room: Room,
     log_lengths: LogLengths,
     random: Mutex<StdRng>,
@@ -145,20 +146,23 @@ impl RaftHost {
 
     /// Hosts groups of node `node` on a log. No group runs yet.
     pub fn connected(node: u64, log: Arc<SharedLog>, surroundings: Env) -> Self {
-        if let Err(error) = clean(&surroundings.snapshots) {
+        let partials = Partials::default();
+        if let Err(error) = partials.recover(&surroundings.snapshots) {
             tracing::warn!(%error, "could not remove snapshots that a former process left");
         }
         let mut random = StdRng::seed_from_u64(surroundings.seed);
         let support = Support::new(Arc::clone(&surroundings.clock), random.next_u64().max(1));
         let offers = Offers::default();
         let (random, woken) = (Mutex::new(random), Notify::new());
-        let (room, log_lengths, restless, messages, elections, snapshots, patience_ns, stopping, fence) = Default::default();
+        let (room, log_lengths, restless, messages, elections, snapshots, patience_ns, stopping, fence) =
+            Default::default();
         let host = Arc::new(Host {
             node,
             log,
             surroundings,
             support,
             offers,
+            partials,
             room,
             log_lengths,
             random,
@@ -427,6 +431,7 @@ impl RaftHost {
     /// Compacts every group's log, all at once so that they share flushes. Answers the first failure.
     pub async fn compact(&self) -> Result<(), Error> {
         let groups: Vec<Group> = self.groups.read().values().cloned().collect();
+        Partials::expire(&self.host);
         let compacted = compaction::compact(&self.host, &groups).await;
         compacted.and(self.reclaim_segments().await)
     }

@@ -85,7 +85,19 @@ impl Channel {
         let (lease, leave, has_past) = (Lease::default(), Mutex::default(), host.log.vote(group).is_some());
         let (troubled, holds, flush) = Default::default();
         let replicated = Replicated::new(host.log.purged(group).map_or(0, |(index, _)| index));
-        Arc::new(Self { group, host, exchange, lease, troubled, has_past, former_last, leave, holds, replicated, flush })
+        Arc::new(Self {
+            group,
+            host,
+            exchange,
+            lease,
+            troubled,
+            has_past,
+            former_last,
+            leave,
+            holds,
+            replicated,
+            flush,
+        })
     }
 
     /// Has the ticker tell followers how far the log is committed.

@@ -213,7 +213,8 @@ fn a_held_version_rises_only_when_the_upgrade_is_finalized() {
     // The meta group's leader decides about the version with each heartbeat, so it has by the time that it shows all three.
     cluster.nodes.push(start(&place, 3, RPC_ADDRESSES[2]));
     let mut session = Raw::session(cluster.nodes[2].sql);
-    let upgraded = "select count(*) from sharddb.nodes where live and binary_version > cluster_version and not catching_up";
+    let upgraded =
+        "select count(*) from sharddb.nodes where live and binary_version > cluster_version and not catching_up";
     eventually("all run the new binary", || ask(&mut session, upgraded) == "3");
     let status = cluster.json(&["cluster", "status"]);
     assert_eq!((&status["cluster_version"], &status["version_held_by"]), (&3.into(), &vec![1, 2].into()));

@@ -60,17 +60,7 @@ impl Installation {
     }
 }
 
-/// Removes what a former process left that is worth nothing.
-pub(crate) fn clean(snapshots: &Path) -> io::Result<()> {
-    for directory in directories(snapshots)? {
-        if !directory.join(MARK).exists() {
-            fs::remove_dir_all(directory)?;
-        }
-    }
-    Ok(())
-}
-
-fn directories(snapshots: &Path) -> io::Result<Vec<PathBuf>> {
+pub(super) fn directories(snapshots: &Path) -> io::Result<Vec<PathBuf>> {
     if !snapshots.exists() {
         return Ok(Vec::new());
     }

@@ -1,16 +1,18 @@
 //! Snapshots on their way between nodes: files in directories, pulled in parts by whoever needs them.
 //!
 //! The leader captures its state as files and offers them; the follower fetches them part by part, as fast as it likes and
-//! from where it was after a lost connection, checks them, and installs them. What is half received is worth nothing after a
-//! restart and is removed then. What is half installed is installed again, before the group starts.
+//! from where it was after a lost connection or a restart, checks them, and installs them. The offer stands meanwhile, for as long
+//! as the follower is waited for and its leader leads. What is half installed is installed again, before the group starts.
 //!
 //! Files travel decrypted, and each side stores them under its own volume's keys.
 
 mod install;
+mod partial;
 mod receive;
 mod send;
 
-pub(crate) use install::{Installation, clean};
+pub(crate) use install::Installation;
+pub(crate) use partial::Partials;
 pub(crate) use receive::{Incoming, accept};
 pub(crate) use send::{Offers, send};
 

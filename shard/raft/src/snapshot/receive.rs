@@ -4,7 +4,7 @@ use std::{
     fs::File,
     io::{self, Write},
     num::NonZeroU64,
-    path::{Path, PathBuf},
+    path::Path,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -19,7 +19,11 @@ use tokio::{
     time::{Instant, sleep, sleep_until, timeout},
 };
 
-use super::install::MARK;
+use super::{
+    checksum,
+    install::MARK,
+    partial::{self, Partial},
+};
 use crate::{
     Group, RaftHost,
     replica::Replica,
@@ -37,7 +41,7 @@ pub(super) const BYTES_PER_SECOND: u64 = 64 << 20;
 const FETCH_WAIT: Duration = Duration::from_secs(5);
 /// Until a part is asked for again.
 const FETCH_AGAIN: Duration = Duration::from_millis(200);
-/// How often. Beyond that the sender has found another way or is gone.
+/// How often. Then the turn goes to other snapshots, until the sender repeats its offer.
 const FETCH_TRIES: u32 = 25;
 /// How long the entries that make a snapshot needless may take to be applied. Then the sender is told of a failure.
 const APPLY_WAIT: Duration = Duration::from_secs(10);
@@ -57,6 +61,12 @@ pub(crate) struct Incoming {
     task: AbortHandle,
     fetched_bytes: u64,
     bytes: u64,
+}
+
+impl Incoming {
+    pub(crate) fn abort(&self) {
+        self.task.abort();
+    }
 }
 
 impl RaftHost {
@@ -82,7 +92,7 @@ pub(crate) fn accept(replica: &Arc<Replica>, from: u64, id: u64, offer: Snapshot
     }
     let (meta, vote) = check(&offer)?;
     if let Some(older) = incoming.take() {
-        older.task.abort();
+        older.abort();
     }
     let (snapshot, id) = (offer.snapshot, Arc::new(AtomicU64::new(id)));
     let bytes = offer.files.iter().fold(0, |sum: u64, file| sum.saturating_add(file.bytes));
@@ -116,10 +126,10 @@ async fn run(
     id: Arc<AtomicU64>,
 ) {
     let answer = match receive(&replica, from, &offer, meta, vote).await {
-        Ok(vote) => SnapshotAnswer { vote: Some(wire::vote(&vote)), failure: String::new() },
+        Ok(vote) => SnapshotAnswer { vote: Some(wire::vote(&vote)), ..SnapshotAnswer::default() },
         Err(error) => {
             tracing::warn!(group = replica.id().0, %error, "could not take over a snapshot");
-            SnapshotAnswer { vote: None, failure: error.to_string() }
+            SnapshotAnswer { vote: None, failure: error.to_string(), resumable: is_interruption(&error) }
         }
     };
     replica.channel.exchange.tell(from, id.load(Ordering::Acquire), Body::SnapshotAnswer(answer));
@@ -138,25 +148,24 @@ async fn receive(
 ) -> io::Result<RaftVote> {
     let host = replica.host();
     let _permit = host.offers.receiving.acquire().await.map_err(io::Error::other)?;
-    let name = format!("in-{}-{:016x}", replica.id().0, offer.snapshot);
-    let mut directory = Fetched { path: host.surroundings.snapshots.join(name), keep: false };
-    if replica.machine.applied_id() < meta.last_log_id {
-        std::fs::create_dir_all(&directory.path)?;
-        let mut fetch = Fetch { replica, from, snapshot: offer.snapshot, not_before: Instant::now() };
-        for file in &offer.files {
-            fetch.file(&directory.path, file).await?;
+    let partial = Partial::claim(host, replica.id(), offer.snapshot)?;
+    if replica.machine.applied_id() < meta.last_log_id
+        && let Err(error) = fetch_all(replica, from, offer, &partial.path).await
+    {
+        if !is_interruption(&error) {
+            partial.discard();
         }
-        storage::blocking(|| File::open(&directory.path)?.sync_all())?;
-        replica.machine.check_snapshot(&directory.path)?;
-        host.snapshots.fetch_add(1, Ordering::Relaxed);
+        return Err(error);
     }
     // From here on the directory belongs to the installation.
-    directory.keep = true;
-    let snapshot = SnapshotSource::Files(Arc::from(directory.path.as_path()));
+    let directory = partial.hand_over();
+    let snapshot = SnapshotSource::Files(Arc::from(directory.as_path()));
     let last = meta.last_log_id;
     let installed = replica.raft.install_full_snapshot(vote, Snapshot { meta, snapshot }).await;
-    // It is still there if the snapshot was not needed any more.
-    directory.keep = installed.is_err();
+    if installed.is_ok() {
+        // It is still there if the snapshot was not needed any more.
+        partial::remove(&directory);
+    }
     let answered = installed.map_err(io::Error::other)?.vote;
     if answered == vote {
         await_applied(replica, last).await?;
@@ -181,19 +190,29 @@ async fn await_applied(replica: &Replica, last: Option<EntryId>) -> io::Result<(
     Ok(())
 }
 
-/// A directory that goes unless it is kept.
-struct Fetched {
-    path: PathBuf,
-    keep: bool,
+/// Whether a fetch has only lost its sender.
+fn is_interruption(error: &io::Error) -> bool {
+    error.kind() == io::ErrorKind::HostUnreachable
 }
 
-impl Drop for Fetched {
-    fn drop(&mut self) {
-        if !self.keep && self.path.exists() {
-            // Whatever stays is removed when the host starts.
-            let _failed = storage::blocking(|| std::fs::remove_dir_all(&self.path));
-        }
+/// Fetches what a directory lacks of a snapshot, makes it durable and checks it.
+async fn fetch_all(replica: &Replica, from: u64, offer: &SnapshotOffer, directory: &Path) -> io::Result<()> {
+    std::fs::create_dir_all(directory)?;
+    let mut fetch = Fetch { replica, from, snapshot: offer.snapshot, not_before: Instant::now() };
+    for file in &offer.files {
+        fetch.file(directory, file).await?;
     }
+    storage::blocking(|| File::open(directory)?.sync_all())?;
+    replica.machine.check_snapshot(directory)?;
+    replica.host().snapshots.fetch_add(1, Ordering::Relaxed);
+    Ok(())
+}
+
+/// A file that is being fetched, with the length and checksum of what it has.
+struct Output {
+    file: encryption::File,
+    bytes: u64,
+    crc: u32,
 }
 
 struct Fetch<'a> {
@@ -205,24 +224,47 @@ struct Fetch<'a> {
 }
 
 impl Fetch<'_> {
+    /// Goes on behind what an earlier attempt has left. That was not synced, so after a crash it may be anything: then the checksum
+    /// of the whole is wrong, and the file is fetched anew.
     async fn file(&mut self, directory: &Path, file: &SnapshotFile) -> io::Result<()> {
-        let mut out = self.replica.host().log.encryption().create(&directory.join(&file.name))?;
-        let (mut offset, mut crc) = (0, 0);
-        while offset < file.bytes {
-            let data = self.part(file, offset).await?;
-            offset += data.len() as u64;
-            if let Some(incoming) = self.replica.incoming.lock().as_mut() {
-                incoming.fetched_bytes += data.len() as u64;
+        let (host, path) = (self.replica.host(), directory.join(&file.name));
+        if path.exists() {
+            let (encryption, path) = (host.log.encryption().clone(), path.clone());
+            let reopen = move || {
+                let mut file = encryption.append(&path).ok()?;
+                checksum(&mut file).ok().map(|(bytes, crc)| Output { file, bytes, crc })
+            };
+            if let Some(left) = host.surroundings.blocking.run(reopen).await.flatten()
+                && self.complete(left, file).await?
+            {
+                return Ok(());
             }
+        }
+        let empty = Output { file: host.log.encryption().create(&path)?, bytes: 0, crc: 0 };
+        if self.complete(empty, file).await? {
+            Ok(())
+        } else {
+            Err(invalid("a file of a snapshot was damaged on its way"))
+        }
+    }
+
+    /// Fetches the rest of a file. Answers whether it is whole and durable then.
+    async fn complete(&mut self, output: Output, file: &SnapshotFile) -> io::Result<bool> {
+        let (Output { file: mut out, mut bytes, mut crc }, replica) = (output, self.replica);
+        let before = replica.incoming.lock().as_ref().map_or(0, |incoming| incoming.fetched_bytes);
+        let note = |bytes: u64| replica.incoming.lock().iter_mut().for_each(|it| it.fetched_bytes = before + bytes);
+        while bytes < file.bytes {
+            note(bytes);
+            let data = self.part(file, bytes).await?;
+            bytes += data.len() as u64;
             crc = crc32c::crc32c_append(crc, &data);
             let written = move || out.write_all(&data).map(|()| out);
-            let written = self.replica.host().surroundings.blocking.run(written).await;
+            let written = replica.host().surroundings.blocking.run(written).await;
             out = written.unwrap_or_else(|| Err(invalid("writing a snapshot panicked")))?;
         }
-        if crc != file.crc32c {
-            return Err(invalid("a file of a snapshot was damaged on its way"));
-        }
-        storage::blocking(|| out.sync_all())
+        let is_whole = (bytes, crc) == (file.bytes, file.crc32c);
+        note(if is_whole { bytes } else { 0 });
+        storage::blocking(|| out.sync_all()).map(|()| is_whole)
     }
 
     async fn part(&mut self, file: &SnapshotFile, offset: u64) -> io::Result<bytes::Bytes> {
@@ -250,7 +292,10 @@ impl Fetch<'_> {
             }
             tries += 1;
             if tries == FETCH_TRIES {
-                return Err(invalid("the sender of a snapshot cannot be reached"));
+                return Err(io::Error::new(
+                    io::ErrorKind::HostUnreachable,
+                    "the sender of a snapshot cannot be reached",
+                ));
             }
             sleep(FETCH_AGAIN).await;
         }

@@ -14,7 +14,10 @@ use std::{
 use parking_lot::Mutex;
 use proto::raft::{FetchSnapshot, SnapshotChunk, SnapshotFile, SnapshotOffer, message::Body};
 use storage::TableFormat;
-use tokio::{sync::Semaphore, time::Instant};
+use tokio::{
+    sync::{Semaphore, SemaphorePermit},
+    time::Instant,
+};
 
 use super::describe;
 use crate::{
@@ -36,13 +39,18 @@ const OFFER_AGAIN: Duration = Duration::from_secs(1);
 const SIGN_MAX: Duration = Duration::from_secs(1);
 /// Between looks for one.
 const SIGN_CHECK: Duration = Duration::from_millis(50);
-/// A receiver that has fetched nothing for so long is gone.
+/// A receiver that is there and has fetched nothing for so long does not want the snapshot.
 const IDLE_MAX: Duration = Duration::from_secs(15);
+/// One that is silent keeps its turn for so long: a lapse of its support may only be an overload.
+const PAUSE_AFTER: Duration = Duration::from_secs(3);
+/// Snapshots that wait for an absent receiver. They take no turn, but room on the volume.
+const PAUSED_MAX: usize = 4;
 
 /// What this node offers.
 pub(crate) struct Offers {
     offered: Mutex<HashMap<u64, Offer>>,
     sending: Semaphore,
+    paused: Semaphore,
     pub(super) receiving: Semaphore,
     /// At which each snapshot is fetched; never 0.
     pub(super) bytes_per_second: AtomicU64,
@@ -53,13 +61,15 @@ struct Offer {
     directory: Arc<Path>,
     files: Vec<SnapshotFile>,
     asked: Instant,
+    /// Whether any of it was fetched.
+    is_begun: bool,
 }
 
 impl Default for Offers {
     fn default() -> Self {
         let (sending, receiving) = (Semaphore::new(SENDING_MAX), Semaphore::new(super::receive::RECEIVING_MAX));
         let bytes_per_second = AtomicU64::new(super::receive::BYTES_PER_SECOND);
-        Self { offered: Mutex::default(), sending, receiving, bytes_per_second }
+        Self { offered: Mutex::default(), sending, paused: Semaphore::new(PAUSED_MAX), receiving, bytes_per_second }
     }
 }
 
@@ -72,7 +82,7 @@ impl Offers {
             let offer = offer.ok_or(TransportError::Gone)?;
             // Only what was listed is read, so no name leads anywhere else.
             let known = offer.files.iter().any(|file| file.name == request.file);
-            offer.asked = Instant::now();
+            (offer.asked, offer.is_begun) = (Instant::now(), true);
             known.then(|| offer.directory.join(&request.file)).ok_or(TransportError::Gone)?
         };
         let bytes = request.bytes.min(SNAPSHOT_CHUNK_BYTES) as usize;
@@ -83,6 +93,15 @@ impl Offers {
             Some(Err(error)) => Err(TransportError::Failed(error.to_string())),
             None => Err(TransportError::Failed("reading it panicked".to_owned())),
         }
+    }
+
+    /// Gives a receiver its time anew.
+    fn renew(&self, snapshot: u64) {
+        self.offered.lock().get_mut(&snapshot).into_iter().for_each(|offer| offer.asked = Instant::now());
+    }
+
+    fn is_begun(&self, snapshot: u64) -> bool {
+        self.offered.lock().get(&snapshot).is_some_and(|offer| offer.is_begun)
     }
 
     fn idle(&self, snapshot: u64) -> Duration {
@@ -119,20 +138,26 @@ pub(crate) async fn send(link: &Link, vote: RaftVote, machine: &Driver) -> io::R
     let (host, group) = (&link.channel.host, link.channel.group);
     // Nodes that are gone would take the turns of those that wait.
     await_sign(link).await?;
-    let _permit = host.offers.sending.acquire().await.map_err(io::Error::other)?;
+    let turn = host.offers.sending.acquire().await.map_err(io::Error::other)?;
     await_sign(link).await?;
     let snapshot = host.random();
     let directory = host.surroundings.snapshots.join(format!("out-{}-{snapshot:016x}", group.0));
     let standing = Standing { host: Arc::clone(host), snapshot, directory };
     link.channel.holds.hold(link.target, machine.applied_id().map_or(0, |id| id.index));
-    let sent = capture_and_offer(link, vote, machine, &standing).await;
+    let sent = capture_and_offer(link, vote, machine, &standing, turn).await;
     if sent.is_err() {
         link.channel.holds.release(link.target);
     }
     sent
 }
 
-async fn capture_and_offer(link: &Link, vote: RaftVote, machine: &Driver, standing: &Standing) -> io::Result<RaftVote> {
+async fn capture_and_offer<'l>(
+    link: &'l Link,
+    vote: RaftVote,
+    machine: &Driver,
+    standing: &Standing,
+    mut turn: SemaphorePermit<'l>,
+) -> io::Result<RaftVote> {
     let (host, group, snapshot) = (&link.channel.host, link.channel.group, standing.snapshot);
     let is_plain = host.support.peer(link.target).plain_tables.load(Ordering::Acquire);
     let format = if is_plain { TableFormat::Plain } else { TableFormat::Native };
@@ -140,10 +165,33 @@ async fn capture_and_offer(link: &Link, vote: RaftVote, machine: &Driver, standi
     let bytes: u64 = files.iter().map(|file| file.bytes).sum();
     tracing::info!(group = group.0, node = link.target, bytes, "sending a snapshot");
     let (directory, asked) = (Arc::from(standing.directory.as_path()), Instant::now());
-    let offer = Offer { group, directory, files: files.clone(), asked };
+    let offer = Offer { group, directory, files: files.clone(), asked, is_begun: false };
     host.offers.offered.lock().insert(snapshot, offer);
     let position = Some(wire::position(&meta));
-    offer_until_answered(link, SnapshotOffer { vote: Some(wire::vote(&vote)), position, snapshot, files }).await
+    let offer = SnapshotOffer { vote: Some(wire::vote(&vote)), position, snapshot, files };
+    loop {
+        if let Some(vote) = offer_while_heard(link, &offer).await? {
+            return Ok(vote);
+        }
+        drop(turn);
+        turn = pause(link, meta.last_log_id.map_or(0, |id| id.index)).await?;
+        host.offers.renew(snapshot);
+    }
+}
+
+/// Waits for a receiver that has fallen silent, and then for a turn. `index` is the snapshot's position.
+async fn pause(link: &Link, index: u64) -> io::Result<SemaphorePermit<'_>> {
+    let (host, group) = (&link.channel.host, link.channel.group);
+    let _paused =
+        host.offers.paused.try_acquire().map_err(|_| invalid("too many snapshots wait for their receivers"))?;
+    while !host.support.is_supported_by(link.target) {
+        let is_outdated = host.log.purged(group).is_some_and(|(purged, _)| purged > index);
+        if is_outdated || !host.waits_for(link.target) || host.room.is_short() {
+            return Err(io::Error::new(io::ErrorKind::NotConnected, "the receiver of a snapshot is gone"));
+        }
+        tokio::time::sleep(SIGN_CHECK).await;
+    }
+    host.offers.sending.acquire().await.map_err(io::Error::other)
 }
 
 /// Waits until the receiver supports this node, as everybody does who hears it.
@@ -174,17 +222,27 @@ async fn capture(
     Ok((meta, files.unwrap_or_else(|| Err(invalid("capturing a snapshot panicked")))?))
 }
 
-async fn offer_until_answered(link: &Link, offer: SnapshotOffer) -> io::Result<RaftVote> {
+/// Repeats an offer until it is answered. `None` once the receiver's node is silent.
+async fn offer_while_heard(link: &Link, offer: &SnapshotOffer) -> io::Result<Option<RaftVote>> {
     let host = &link.channel.host;
     loop {
         match link.ask(Body::SnapshotOffer(offer.clone()), OFFER_AGAIN).await {
             Ok(Body::SnapshotAnswer(answer)) if answer.failure.is_empty() => {
-                return wire::read_vote(answer.vote.as_ref());
+                return wire::read_vote(answer.vote.as_ref()).map(Some);
             }
-            Ok(Body::SnapshotAnswer(answer)) => return Err(io::Error::other(answer.failure)),
+            Ok(Body::SnapshotAnswer(answer)) if !answer.resumable => return Err(io::Error::other(answer.failure)),
+            Ok(Body::SnapshotAnswer(_)) | Err(Lost::Late) => {}
             Ok(_) => return Err(invalid("an answer to another question")),
-            Err(Lost::Late) if host.offers.idle(offer.snapshot) < IDLE_MAX => {}
-            Err(lost) => return Err(io::Error::other(lost)),
+            // A node that restarts is heard before all its groups run.
+            Err(Lost::Refused) if host.offers.is_begun(offer.snapshot) => tokio::time::sleep(OFFER_AGAIN).await,
+            Err(lost @ Lost::Refused) => return Err(io::Error::other(lost)),
+        }
+        let idle = host.offers.idle(offer.snapshot);
+        if idle >= PAUSE_AFTER && !host.support.is_supported_by(link.target) {
+            return Ok(None);
+        }
+        if idle >= IDLE_MAX {
+            return Err(io::Error::new(io::ErrorKind::TimedOut, "the receiver of a snapshot fetches nothing"));
         }
     }
 }

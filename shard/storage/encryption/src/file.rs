@@ -56,6 +56,12 @@ impl File {
         Self::with_header(inner, keyring, &header)
     }
 
+    /// Has writes go on behind what the file holds. It must have been opened for appending.
+    pub(crate) fn at_end(mut self) -> io::Result<Self> {
+        self.written = self.inner.metadata()?.len().saturating_sub(self.header_bytes);
+        Ok(self)
+    }
+
     fn with_header(inner: fs::File, keyring: &Keyring, header: &[u8]) -> io::Result<Self> {
         let damaged = || io::Error::new(io::ErrorKind::InvalidData, "the encryption header is damaged");
         let keystream = Some(Box::new(keyring.keystream(header).ok_or_else(damaged)?));

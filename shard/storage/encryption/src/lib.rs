@@ -61,6 +61,12 @@ impl Encryption {
         File::resume(fs::File::open(path)?, self.0.as_deref())
     }
 
+    /// Opens a file to read it and to write on at its end. A crash may have cut it short, and then a part of its keystream is used
+    /// again: so the content must be the same as the first time.
+    pub fn append(&self, path: &Path) -> io::Result<File> {
+        File::resume(fs::File::options().read(true).append(true).open(path)?, self.0.as_deref())?.at_end()
+    }
+
     /// As [`fs::write`].
     pub fn write(&self, path: &Path, content: &[u8]) -> io::Result<()> {
         io::Write::write_all(&mut self.create(path)?, content)

@@ -23,6 +23,11 @@ fn equal_files_differ_on_disk_and_are_read_from_any_offset() {
         file.read_from(offset as u64).read_to_end(&mut rest).unwrap();
         assert!(rest == content[offset..], "from {offset}");
     }
+
+    let path = directory.path().join("resumed");
+    encryption.write(&path, &content[..1001]).unwrap();
+    io::Write::write_all(&mut encryption.append(&path).unwrap(), &content[1001..]).unwrap();
+    assert!(encryption.read(&path).unwrap() == content);
 }
 
 #[test]

@@ -81,7 +81,8 @@ impl Cluster {
     /// Nodes 1 to `count`, all running and without groups.
     pub(crate) fn new(count: u64, seed: u64) -> Self {
         let directory = tempfile::tempdir().expect("a directory");
-        let mut cluster = Self { network: Network::new(seed), nodes: BTreeMap::new(), directory, seed, patience: Duration::ZERO };
+        let mut cluster =
+            Self { network: Network::new(seed), nodes: BTreeMap::new(), directory, seed, patience: Duration::ZERO };
         (1..=count).for_each(|id| cluster.add_node(id, 1000));
         cluster
     }

@@ -1,7 +1,8 @@
 //! Replicas that are too far behind for the log get the state as files.
 
-use std::time::Duration;
+use std::{num::NonZeroU64, time::Duration};
 
+use sharddb_raft::SNAPSHOT_CHUNK_BYTES;
 use tokio::time::sleep;
 
 use super::{Cluster, GROUP, numbered, simulate};
@@ -69,6 +70,74 @@ fn a_snapshot_survives_lost_parts_and_a_receiver_that_crashes() {
             cluster.restart(3).await;
             assert_eq!(cluster.agreed(GROUP, &[1, 2, 3]).await, numbered(40), "seed {seed}");
         }
+    });
+}
+
+const CHUNK_BYTES: u64 = SNAPSHOT_CHUNK_BYTES as u64;
+const PATIENCE: Duration = Duration::from_secs(300);
+
+/// Lets node 3 fetch three parts of a snapshot of over six. Answers the snapshot's size.
+async fn begin_large_snapshot(cluster: &mut Cluster) -> u64 {
+    cluster.network.isolate(3, [1, 2]);
+    for _ in 0..6 {
+        cluster.propose(GROUP, &"x".repeat(SNAPSHOT_CHUNK_BYTES as usize)).await;
+    }
+    fall_behind(cluster).await;
+    cluster.wait_for_absent_nodes(PATIENCE);
+    cluster.host(3).throttle_snapshots(NonZeroU64::new(CHUNK_BYTES).expect("not 0"));
+    cluster.network.mend();
+    let receiver = cluster.group(3, GROUP);
+    cluster.until("three parts are fetched", || receiver.snapshot_progress().0 >= 3 * CHUNK_BYTES).await;
+    receiver.snapshot_progress().1
+}
+
+/// The files that node 3 has fetched.
+fn fetched_files(cluster: &Cluster) -> Vec<std::path::PathBuf> {
+    let directories = std::fs::read_dir(cluster.snapshots(3)).expect("a directory");
+    let files = directories.flat_map(|entry| std::fs::read_dir(entry.expect("an entry").path()).expect("a directory"));
+    files.map(|entry| entry.expect("an entry").path()).collect()
+}
+
+#[test]
+fn an_interrupted_snapshot_resumes() {
+    simulate(|| async {
+        for fault in ["partition", "crash", "crash that damages the file"] {
+            let mut cluster = Cluster::with_group(3, 6).await;
+            let bytes = begin_large_snapshot(&mut cluster).await;
+            match fault {
+                "partition" => cluster.network.isolate(3, [1, 2]),
+                _ => cluster.crash(3).await,
+            }
+            cluster.propose(GROUP, "meanwhile").await;
+            sleep(PATIENCE / 2).await;
+            cluster.host(1).compact().await.expect("the log is compacted");
+            let is_damaged = fault.ends_with("file");
+            if is_damaged {
+                fetched_files(&cluster).iter().for_each(|file| std::fs::write(file, "damaged").expect("written"));
+            }
+            match fault {
+                "partition" => cluster.network.mend(),
+                _ => cluster.restart(3).await,
+            }
+            assert_eq!(cluster.agreed(GROUP, &[1, 2, 3]).await.len(), 47, "{fault}");
+            assert_eq!(cluster.network.fetched() == bytes, !is_damaged, "{fault}");
+            sleep(Duration::from_secs(1)).await;
+            assert!(cluster.left_of_snapshots().is_empty(), "{fault}");
+        }
+    });
+}
+
+#[test]
+fn neither_side_keeps_a_snapshot_for_a_dead_node() {
+    simulate(|| async {
+        let mut cluster = Cluster::with_group(3, 7).await;
+        begin_large_snapshot(&mut cluster).await;
+        cluster.network.isolate(3, [1, 2]);
+        sleep(PATIENCE / 2).await;
+        assert_eq!(cluster.left_of_snapshots().len(), 2);
+        sleep(PATIENCE).await;
+        cluster.host(3).compact().await.expect("the log is compacted");
+        assert!(cluster.left_of_snapshots().is_empty());
     });
 }
 
