@@ -1,16 +1,10 @@
 """What a node tells a supervisor or a load balancer while it cannot serve."""
 
-import http.client
 import signal
 import subprocess
 
+from restarts import readiness
 from servers import cluster, eventually
-
-
-def readiness(node):
-    probe = http.client.HTTPConnection("127.0.0.1", node.http_port())
-    probe.request("GET", "/readyz")
-    return probe.getresponse().status
 
 
 def test_a_node_is_not_ready_without_a_majority_or_once_decommissioned():
