@@ -179,6 +179,12 @@ impl Txn {
 
     /// Begins a statement: READ COMMITTED forgets the last statement's snapshot.
     pub fn start_statement(&mut self) {
+        self.release_statement_snapshot();
+    }
+
+    /// Releases the snapshot that READ COMMITTED has taken for a statement which has ended. Whatever outlives its statement, such as
+    /// a cursor or a table lock, has a [pin](Self::pin_snapshot) of its own.
+    pub fn release_statement_snapshot(&mut self) {
         if self.options.isolation == Isolation::ReadCommitted && !self.past {
             self.forget_snapshot();
         }

@@ -32,6 +32,7 @@ fn terminated() -> End {
 impl Connection {
     /// Sends what is due and reads once, while nothing runs. May return without input once the connection is to drain.
     pub(super) async fn wait_for_input(&mut self, needs: usize) -> Result<(), End> {
+        self.session.begin_idle();
         if self.must_drain() {
             return Box::pin(self.wait_in_drain(needs)).await;
         }

@@ -359,6 +359,15 @@ impl Session {
         &self.state.format
     }
 
+    /// The client's next message is awaited, which may take hours. A READ COMMITTED transaction must not hold back garbage
+    /// collection meanwhile.
+    #[inline]
+    pub fn begin_idle(&mut self) {
+        if let Some(txn) = &mut self.state.txn {
+            txn.kv.release_statement_snapshot();
+        }
+    }
+
     /// How long the connection may stay silent in its present state (idle_in_transaction_session_timeout,
     /// idle_session_timeout), and the error to end it with.
     pub fn idle_limit(&self) -> Option<(Duration, SqlError)> {
