@@ -95,7 +95,7 @@ impl Txn {
     /// constraints, which count all rows.
     pub async fn scan_newest(&mut self, spans: impl IntoIterator<Item = kv::Span>) -> Result<Scanner> {
         self.snapshot_if_validated().await?;
-        let pin = SnapshotPin::new(self.client.clone(), self.client.timestamp().await?);
+        let pin = self.pin(self.client.timestamp().await?);
         let rest = self.noted(spans);
         Ok(Scanner { rest, options: ScanOptions::default(), read_ts: pin.timestamp().0, _pin: Some(pin), ahead: None })
     }

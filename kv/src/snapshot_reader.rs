@@ -46,14 +46,14 @@ impl Txn {
         // The commit lands above what the reader sees.
         self.begin_at(now);
         let read_ts = now.max(self.observed);
-        Ok((self.untracked_reader(read_ts.0), SnapshotPin::new(self.client.clone(), read_ts)))
+        Ok((self.untracked_reader(read_ts.0), self.pin(read_ts)))
     }
 
     /// The same for a reader of some spans only, which may take a [local snapshot](crate::Regions).
     #[boxed::future]
     pub async fn newest_reader_of(&mut self, spans: Vec<kv::Span>) -> Result<(SnapshotReader, SnapshotPin)> {
         match self.local_snapshot(&spans).await? {
-            Some(now) => Ok((self.untracked_reader(now.0), SnapshotPin::new(self.client.clone(), now))),
+            Some(now) => Ok((self.untracked_reader(now.0), self.pin(now))),
             None => self.newest_reader().await,
         }
     }

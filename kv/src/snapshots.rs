@@ -18,16 +18,26 @@ use crate::{Client, Error, Result};
 /// silent node for three minutes; the rest is for requests on their way.
 const REPORT_AGE_MAX: Duration = Duration::from_secs(150);
 
+/// The process id of the session that uses a snapshot.
+pub(crate) type Holder = i32;
+/// The holder of the snapshots that jobs and background work use.
+pub(crate) const NO_SESSION: Holder = 0;
+
 /// Keeps what a snapshot sees from being collected as garbage.
 pub struct SnapshotPin {
     client: Client,
     snapshot: Timestamp,
+    holder: Holder,
 }
 
 impl SnapshotPin {
     pub(crate) fn new(client: Client, snapshot: Timestamp) -> Self {
-        client.inner.snapshots.register(snapshot);
-        Self { client, snapshot }
+        Self::held_by(NO_SESSION, client, snapshot)
+    }
+
+    pub(crate) fn held_by(holder: Holder, client: Client, snapshot: Timestamp) -> Self {
+        client.inner.snapshots.register(snapshot, holder);
+        Self { client, snapshot, holder }
     }
 
     /// The snapshot.
@@ -44,14 +54,14 @@ impl std::fmt::Debug for SnapshotPin {
 
 impl Drop for SnapshotPin {
     fn drop(&mut self) {
-        self.client.inner.snapshots.release(self.snapshot);
+        self.client.inner.snapshots.release(self.snapshot, self.holder);
     }
 }
 
-/// Timestamps that open transactions and statements read at, with how many use each.
+/// Timestamps that open transactions and statements read at, by holder, with how many use each.
 #[derive(Debug, Default)]
 pub(crate) struct Snapshots {
-    live: Mutex<BTreeMap<Timestamp, usize>>,
+    live: Mutex<BTreeMap<(Timestamp, Holder), usize>>,
     reported: RwLock<Reported>,
 }
 
@@ -64,27 +74,27 @@ struct Reported {
 }
 
 impl Snapshots {
-    pub(crate) fn register(&self, timestamp: Timestamp) {
-        *self.live.lock().entry(timestamp).or_default() += 1;
+    pub(crate) fn register(&self, timestamp: Timestamp, holder: Holder) {
+        *self.live.lock().entry((timestamp, holder)).or_default() += 1;
     }
 
-    pub(crate) fn release(&self, timestamp: Timestamp) {
+    pub(crate) fn release(&self, timestamp: Timestamp, holder: Holder) {
         let mut live = self.live.lock();
-        let count = live.get_mut(&timestamp).expect("a released snapshot is registered");
+        let count = live.get_mut(&(timestamp, holder)).expect("a released snapshot is registered");
         *count -= 1;
         if *count == 0 {
-            live.remove(&timestamp);
+            live.remove(&(timestamp, holder));
         }
     }
 
     /// Notes a report that was begun at `at` and `now`, and has been answered by `present`.
     pub(crate) fn reported(&self, (at, now): (Instant, Timestamp), present: Instant) {
         let (live, mut reported) = (self.live.lock(), self.reported.write());
-        reported.lapsed.retain(|snapshot| live.contains_key(snapshot));
+        reported.lapsed.retain(|snapshot| live.range((*snapshot, Holder::MIN)..=(*snapshot, Holder::MAX)).next().is_some());
         if let Some((last_at, last_now)) = reported.last.replace((at, now))
             && present.duration_since(last_at) >= REPORT_AGE_MAX
         {
-            reported.lapsed.extend(live.range(..=last_now).map(|(snapshot, _)| *snapshot));
+            reported.lapsed.extend(live.range(..=(last_now, Holder::MAX)).map(|((snapshot, _), _)| *snapshot));
         }
     }
 
@@ -98,7 +108,17 @@ impl Snapshots {
 
     /// The oldest snapshot in use.
     pub(crate) fn oldest(&self) -> Option<Timestamp> {
-        self.live.lock().first_key_value().map(|(timestamp, _)| *timestamp)
+        self.live.lock().first_key_value().map(|((timestamp, _), _)| *timestamp)
+    }
+
+    fn oldest_by_holder(&self) -> BTreeMap<Holder, Timestamp> {
+        // Every statement takes this lock, so only the copy is made under it.
+        let live: Vec<(Timestamp, Holder)> = self.live.lock().keys().copied().collect();
+        let mut oldest = BTreeMap::new();
+        for (timestamp, holder) in live {
+            oldest.entry(holder).or_insert(timestamp);
+        }
+        oldest
     }
 }
 
@@ -106,6 +126,11 @@ impl Client {
     /// How many snapshots this process keeps in use.
     pub fn snapshots_in_use(&self) -> usize {
         self.inner.snapshots.live.lock().values().sum()
+    }
+
+    /// The oldest snapshot that each session of this process uses, by [process id](crate::Txn::set_session).
+    pub fn snapshots_of_sessions(&self) -> BTreeMap<i32, Timestamp> {
+        self.inner.snapshots.oldest_by_holder()
     }
 
     /// Makes sure that what a snapshot sees is still there; 0 stands for the latest state.
@@ -133,28 +158,38 @@ mod tests {
     #[test]
     fn a_late_report_does_not_bring_a_snapshot_back() {
         let (snapshots, first) = (Snapshots::default(), Instant::now());
-        snapshots.register(Timestamp(5));
+        snapshots.register(Timestamp(5), NO_SESSION);
         snapshots.reported((first, Timestamp(9)), first);
         let late = first + REPORT_AGE_MAX;
         snapshots.reported((late, Timestamp(20)), late);
         assert_eq!([5, 6].map(|ts| snapshots.is_kept(Timestamp(ts), late)), [false, true]);
-        snapshots.release(Timestamp(5));
+        snapshots.release(Timestamp(5), NO_SESSION);
         snapshots.reported((late, Timestamp(21)), late);
         assert!(snapshots.is_kept(Timestamp(5), late), "a read of the past asks the safe point itself");
+    }
+
+    #[test]
+    fn each_holder_has_its_own_oldest_snapshot() {
+        let snapshots = Snapshots::default();
+        for (ts, holder) in [(7, 1), (5, 1), (5, 2), (9, 3)] {
+            snapshots.register(Timestamp(ts), holder);
+        }
+        snapshots.release(Timestamp(5), 2);
+        assert_eq!(snapshots.oldest_by_holder(), [(1, Timestamp(5)), (3, Timestamp(9))].into());
     }
 
     #[test]
     fn the_oldest_snapshot_counts_until_its_last_user_is_gone() {
         let snapshots = Snapshots::default();
         for ts in [7, 5, 5] {
-            snapshots.register(Timestamp(ts));
+            snapshots.register(Timestamp(ts), NO_SESSION);
         }
         assert_eq!(snapshots.oldest(), Some(Timestamp(5)));
-        snapshots.release(Timestamp(5));
+        snapshots.release(Timestamp(5), NO_SESSION);
         assert_eq!(snapshots.oldest(), Some(Timestamp(5)));
-        snapshots.release(Timestamp(5));
+        snapshots.release(Timestamp(5), NO_SESSION);
         assert_eq!(snapshots.oldest(), Some(Timestamp(7)));
-        snapshots.release(Timestamp(7));
+        snapshots.release(Timestamp(7), NO_SESSION);
         assert_eq!(snapshots.oldest(), None);
     }
 }

@@ -19,6 +19,7 @@ use crate::{
     locks::Locks,
     reads::{ReadSet, point_span},
     regions::{ReadScope, local_snapshot},
+    snapshots::{Holder, NO_SESSION},
 };
 
 /// Isolation levels, with PostgreSQL's meaning.
@@ -58,6 +59,10 @@ pub struct Txn {
     pub(crate) options: TxnOptions,
     /// What reads see; registered with the client while set.
     snapshot: Option<Timestamp>,
+    /// In whose name its snapshots are registered.
+    holder: Holder,
+    /// Called before its first request for a row lock.
+    pub(crate) on_first_row_lock: Option<Box<dyn FnOnce() + Send + Sync>>,
     /// The snapshot lies in the past and stays.
     past: bool,
     scope: ReadScope,
@@ -100,6 +105,8 @@ impl Txn {
             client,
             options,
             snapshot: None,
+            holder: NO_SESSION,
+            on_first_row_lock: None,
             past: false,
             scope: ReadScope::Anything,
             handed_out: Timestamp::ZERO,
@@ -133,6 +140,17 @@ impl Txn {
     /// either waits for both.
     pub fn stand_beside(&mut self, other: Arc<AtomicU64>) {
         self.beside = other;
+    }
+
+    /// Names the session that it runs for, to which its snapshots are [attributed](Client::snapshots_of_sessions).
+    pub fn set_session(&mut self, pid: i32) {
+        assert!(self.snapshot.is_none(), "a snapshot is released in the name in which it was registered");
+        self.holder = pid;
+    }
+
+    /// Sets what is called before its first request for a row lock, from when on others may have to wait for it.
+    pub fn on_first_row_lock(&mut self, call: Option<Box<dyn FnOnce() + Send + Sync>>) {
+        self.on_first_row_lock = call;
     }
 
     /// The client that began it.
@@ -239,7 +257,7 @@ impl Txn {
     pub fn resume(&mut self, interrupted: Interrupted) {
         if let Some(snapshot) = interrupted.snapshot {
             self.forget_snapshot();
-            self.client.inner.snapshots.register(snapshot);
+            self.client.inner.snapshots.register(snapshot, self.holder);
             self.snapshot = Some(snapshot);
         }
     }
@@ -248,7 +266,7 @@ impl Txn {
     #[boxed::future]
     pub async fn go_back(&mut self, snapshot: Timestamp, now: Timestamp) -> Result<()> {
         self.forget_snapshot();
-        self.client.inner.snapshots.register(snapshot);
+        self.client.inner.snapshots.register(snapshot, self.holder);
         self.snapshot = Some(snapshot);
         self.past = true;
         self.client.check_kept(snapshot, now).await
@@ -288,7 +306,7 @@ impl Txn {
             self.begin_at(handed_out);
             handed_out
         };
-        self.client.inner.snapshots.register(snapshot);
+        self.client.inner.snapshots.register(snapshot, self.holder);
         self.snapshot = Some(snapshot);
         Ok(snapshot)
     }
@@ -321,7 +339,11 @@ impl Txn {
     /// Keeps what the present snapshot sees from being collected as garbage for as long as the pin lives, whatever this
     /// transaction does meanwhile.
     pub fn pin_snapshot(&self) -> Option<SnapshotPin> {
-        self.snapshot.map(|snapshot| SnapshotPin::new(self.client.clone(), snapshot))
+        self.snapshot.map(|snapshot| self.pin(snapshot))
+    }
+
+    pub(crate) fn pin(&self, timestamp: Timestamp) -> SnapshotPin {
+        SnapshotPin::held_by(self.holder, self.client.clone(), timestamp)
     }
 
     /// The snapshot that every later statement has too, once there is one.
@@ -482,7 +504,7 @@ impl Txn {
     pub(crate) fn forget_snapshot(&mut self) {
         self.scope = ReadScope::Anything;
         if let Some(snapshot) = self.snapshot.take() {
-            self.client.inner.snapshots.release(snapshot);
+            self.client.inner.snapshots.release(snapshot, self.holder);
         }
     }
 }

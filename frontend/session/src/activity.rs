@@ -206,7 +206,10 @@ impl Activity {
             |(relation, mode, _): &(Oid, &str, u64)| RelationLock { relation: relation.0, mode: (*mode).to_owned() };
         let shown = host.as_ref().map_or_else(Vec::new, |host| host.advisory.shown());
         let name = host.as_ref().and_then(|host| host.setting("application_name")).unwrap_or_default();
+        let number = host.as_ref().and_then(|host| host.own_number()).filter(|_| self.state(&present) != "idle");
         SessionReport {
+            transaction_number: number.unwrap_or(0),
+            snapshot_number: 0,
             txns: host.as_ref().map_or_else(Vec::new, |host| host.advisory.txns(self.state(&present) != "idle")),
             wait: None,
             progress: None,

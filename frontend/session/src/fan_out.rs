@@ -1,16 +1,21 @@
 //! Sessions of all nodes: `pg_stat_activity` and `pg_locks` show them, and a process id reaches them from any node. Likewise
 //! what statements have cost anywhere, and how relations were used.
 
-use std::collections::HashMap;
+use std::{collections::HashMap, time::Duration};
 
+use access::clock::micros_now;
 use catalog::temporary::SESSION_BITS;
+use catalog_store::prepared_transactions;
 use proto::kv::{
     AskSessions, ForgetStatements, LockWait, RelationReport, SessionReport, SessionWait, Sessions, SignalSession,
     StatementReports, ask_sessions::Wish,
 };
 use types::Oid;
 
-use crate::{Engine, engine::Signal};
+use crate::{Engine, engine::Signal, transaction_numbers::number_of_snapshot};
+
+/// How long the list of prepared transactions may take. Sessions must be visible also while its shard is unavailable.
+const PREPARED_TIME_MAX: Duration = Duration::from_millis(500);
 
 impl Engine {
     /// What the sessions of this process answer to those of another node.
@@ -53,8 +58,14 @@ impl Engine {
     }
 
     fn own_sessions(&self) -> Vec<SessionReport> {
-        let progress = ddl::Env::progress(self);
-        self.sessions().all().iter().map(|it| SessionReport { progress: progress.of(it.pid), ..it.report() }).collect()
+        let (progress, snapshots, now) = (ddl::Env::progress(self), self.client().snapshots_of_sessions(), micros_now());
+        let snapshot_of = |pid| snapshots.get(&pid).map_or(0, |snapshot| number_of_snapshot(*snapshot, now));
+        let complete = |report: SessionReport| SessionReport {
+            progress: progress.of(report.pid),
+            snapshot_number: snapshot_of(report.pid),
+            ..report
+        };
+        self.sessions().all().iter().map(|session| complete(session.report())).collect()
     }
 
     /// Numbers of this process's transactions that run, or did at a time (microseconds since 1970).
@@ -78,15 +89,25 @@ impl Engine {
         // Waits first: a session that was found waiting has entered its transaction before.
         let waits = self.client().lock_waits().await;
         let mut sessions = self.all_sessions().await;
-        let places: HashMap<u64, usize> =
-            (0..).zip(&sessions).flat_map(|(at, session)| session.txns.iter().map(move |txn| (*txn, at))).collect();
-        for LockWait { waiter, blockers, for_table, object } in waits {
-            let Some(at) = places.get(&waiter) else { continue };
-            let pid_of = |txn: &u64| places.get(txn).map_or(0, |at| sessions[*at].pid);
-            let blockers = blockers.iter().map(pid_of).collect();
-            sessions[*at].wait = Some(SessionWait { for_table, blockers, object });
-        }
+        let places = places_of(&sessions);
+        let is_behind_no_session = |wait: &LockWait| {
+            places.contains_key(&wait.waiter) && wait.blockers.first().is_some_and(|txn| !places.contains_key(txn))
+        };
+        let prepared = if waits.iter().any(is_behind_no_session) { self.prepared_numbers().await } else { HashMap::new() };
+        attach_waits(&mut sessions, waits, &prepared);
         sessions
+    }
+
+    /// The numbers of prepared transactions by their ids, if they can be read in time.
+    #[boxed::future]
+    async fn prepared_numbers(&self) -> HashMap<u64, u64> {
+        match tokio::time::timeout(PREPARED_TIME_MAX, prepared_transactions::all(self.client())).await {
+            Ok(Ok(entries)) => entries.iter().map(|entry| (entry.txn.txn, entry.number)).collect(),
+            failed => {
+                tracing::debug!(timed_out = failed.is_err(), "could not tell which prepared transactions hold locks");
+                HashMap::new()
+            }
+        }
     }
 
     /// What statements have cost on every node that answers.
@@ -128,6 +149,30 @@ impl Engine {
         let secret = if let Signal::CancelFor { secret } = signal { Some(secret) } else { None };
         let terminate = signal == Signal::Terminate;
         self.client().signal_session(node, SignalSession { pid, terminate, secret }).await
+    }
+}
+
+/// The position of each transaction's session.
+fn places_of(sessions: &[SessionReport]) -> HashMap<u64, usize> {
+    (0..).zip(sessions).flat_map(|(at, session)| session.txns.iter().map(move |txn| (*txn, at))).collect()
+}
+
+/// Gives sessions the waits that the shards have reported. `prepared` has the numbers of prepared transactions by their ids.
+pub(crate) fn attach_waits(sessions: &mut [SessionReport], waits: Vec<LockWait>, prepared: &HashMap<u64, u64>) {
+    let places = places_of(sessions);
+    for LockWait { waiter, blockers, for_table, object } in waits {
+        let Some(at) = places.get(&waiter) else { continue };
+        let session_of = |txn: &u64| places.get(txn).map(|at| &sessions[*at]);
+        let of_session = blockers.first().and_then(session_of).map(|session| session.transaction_number);
+        let of_prepared = blockers.first().and_then(|txn| prepared.get(txn)).copied();
+        let wait = SessionWait {
+            for_table,
+            blockers: blockers.iter().map(|txn| session_of(txn).map_or(0, |session| session.pid)).collect(),
+            object,
+            blocker_number: of_prepared.or(of_session).unwrap_or(0),
+            is_blocker_prepared: of_prepared.is_some(),
+        };
+        sessions[*at].wait = Some(wait);
     }
 }
 

@@ -6,7 +6,7 @@
 //! xid, returns after an hour; that it is the same for two changes of one row is as unlikely as for random numbers.
 
 use std::{
-    collections::VecDeque,
+    collections::{BTreeMap, VecDeque},
     sync::atomic::{AtomicU64, Ordering},
 };
 
@@ -70,9 +70,68 @@ impl TransactionNumbers {
     }
 }
 
+/// The number that a transaction would have got when a snapshot was taken: its `backend_xmin`. The oracle may be ahead of the
+/// clock, which is `now` in microseconds.
+pub(crate) fn number_of_snapshot(snapshot: proto::Timestamp, now: i64) -> u64 {
+    let number = (snapshot.millis() * 1000).min(now.cast_unsigned());
+    number + u64::from((FROZEN + 1).saturating_sub(number as u32))
+}
+
+/// Up to this age, 18 minutes, `age()` counts microseconds. Beyond it, it counts milliseconds, which fit for twelve days.
+const EXACT_AGE_MAX: u64 = 1 << 30;
+/// Old numbers that a session remembers: two for each session of a large node.
+const OLD_NUMBERS_MAX: usize = 1 << 14;
+
+/// What one session needs for `age(xid)`.
+///
+/// By its 32 bits alone, an xid would seem to lie in the future after 36 minutes, just when a monitor should notice it. So the
+/// session remembers the whole numbers of the old transactions and snapshots that it was shown.
+#[derive(Debug, Default)]
+pub(crate) struct Ages {
+    old: BTreeMap<u32, u64>,
+    /// When a statement began, and the number from which it counts while its transaction has none.
+    reference: Option<(i64, u64)>,
+}
+
+impl Ages {
+    /// Notes numbers that a system view shows at `now`, in microseconds. 0 stands for none.
+    pub(crate) fn note_shown(&mut self, numbers: impl Iterator<Item = u64>, now: i64) {
+        for number in numbers.filter(|number| *number != 0 && number + EXACT_AGE_MAX < now.cast_unsigned()) {
+            if self.old.len() == OLD_NUMBERS_MAX {
+                self.old.clear();
+            }
+            self.old.insert(number as u32, number);
+        }
+    }
+
+    /// The number from which a statement counts: the same for all its rows.
+    pub(crate) fn reference(&mut self, statement: i64, draw: impl FnOnce() -> u64) -> u64 {
+        let known = self.reference.filter(|(of, _)| *of == statement);
+        self.reference.insert(known.unwrap_or_else(|| (statement, draw()))).1
+    }
+
+    pub(crate) fn age(&self, xid: u32, reference: u64) -> i32 {
+        match self.old.get(&xid).and_then(|number| reference.checked_sub(number + EXACT_AGE_MAX)) {
+            Some(excess) => i32::try_from(EXACT_AGE_MAX + excess / 1000).unwrap_or(i32::MAX),
+            None => (reference as u32).wrapping_sub(xid).cast_signed(),
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_age_of_a_shown_number_grows_for_days() {
+        let now: u64 = 1_800_000_000_000_000;
+        let numbers = [0, 1, 17, 19, 40, 72, 600, 10_000, 100_000].map(|minutes| now - minutes * 60_000_000);
+        let mut ages = Ages::default();
+        ages.note_shown(numbers.into_iter(), now.cast_signed());
+        let found = numbers.map(|number| ages.age(number as u32, now));
+        assert!(found.is_sorted_by(|a, b| a < b), "{found:?}");
+        assert_eq!((found[0], found[1], found[8]), (0, 60_000_000, i32::MAX));
+    }
 
     #[test]
     fn numbers_grow_and_tell_nodes_apart() {

@@ -58,6 +58,7 @@ impl VirtualTables for Virtuals {
             let positions = if name == "pg_sequences" { self.positions().await? } else { HashMap::new() };
             let is_about_sessions = schema == "pg_catalog" && pg_catalog::OF_SESSIONS.contains(&name);
             let sessions = if is_about_sessions { self.engine.sessions_with_waits().await } else { Vec::new() };
+            self.note_shown(sessions.iter().flat_map(|session| [session.transaction_number, session.snapshot_number]));
             let is_about_statements = schema == "pg_catalog" && name.starts_with(pg_catalog::OF_STATEMENTS);
             let statements = if is_about_statements { self.engine.all_statements().await } else { Vec::new() };
             let is_about_use = schema == "pg_catalog" && pg_catalog::OF_RELATIONS.contains(&name);
@@ -81,7 +82,9 @@ impl VirtualTables for Virtuals {
             };
             let cluster = match schema {
                 "pg_catalog" if name == "pg_prepared_xacts" => {
-                    Some(pg_catalog::prepared::prepared_transactions(self.engine.client(), source.catalog).await?)
+                    let entries = catalog_store::prepared_transactions::all(self.engine.client()).await?;
+                    self.note_shown(entries.iter().map(|entry| entry.number));
+                    Some(pg_catalog::prepared::prepared_transactions(entries, source.catalog))
                 }
                 "pg_catalog" if pg_catalog::replication::OF_RECORDS.contains(&name) => {
                     Some(pg_catalog::replication::rows(name, self.engine.client(), &source).await?)
@@ -117,6 +120,13 @@ fn only(rows: Vec<Vec<Datum>>, wanted: &Wanted) -> Vec<Vec<Datum>> {
 }
 
 impl Virtuals {
+    /// Lets `age()` know the whole numbers behind the xids that a view shows.
+    fn note_shown(&self, numbers: impl Iterator<Item = u64>) {
+        if let Some(host) = self.host.upgrade() {
+            host.ages.lock().note_shown(numbers, access::clock::micros_now());
+        }
+    }
+
     /// In an old snapshot the system catalog shows the objects of then, which `pg_dump` relies on. Tables whose rows depend on
     /// their reader's privileges go by those of now.
     fn catalog_shown(&self, schema: &str, name: &str) -> &Catalog {

@@ -147,6 +147,9 @@ impl Txn {
     }
 
     async fn lock_rows(&mut self, keys: &[Bytes], lock: RowLock, until: Until) -> Result<Vec<LockedRow>> {
+        if let Some(call) = self.on_first_row_lock.take_if(|_| !keys.is_empty()) {
+            call();
+        }
         let known = |key: &Bytes| match self.has_written(key, lock.mode) {
             true => Some(Answer::Own),
             false => self.locks.prefetched.answer(key, lock.mode).cloned().map(Answer::Granted),

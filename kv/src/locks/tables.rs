@@ -7,7 +7,7 @@ use proto::{
     kv::{self, TableStep, WaitPolicy, request},
 };
 
-use crate::{Attempts, Error, Prefetch, Result, Route, SnapshotPin, Txn, client::Routed, fan_out::fan_out};
+use crate::{Attempts, Error, Prefetch, Result, Route, Txn, client::Routed, fan_out::fan_out};
 
 /// A request for a table's lock, but for its span.
 #[derive(Clone, Copy)]
@@ -118,7 +118,7 @@ impl Txn {
 
     async fn note_table_grant(&mut self, spans: &[kv::Span]) -> Result<()> {
         if !self.locks.exclusive.covers(spans) {
-            let at = SnapshotPin::new(self.client.clone(), self.client.timestamp().await?);
+            let at = self.pin(self.client.timestamp().await?);
             // The commit lands above every write that the lock has waited for.
             self.begin_at(at.timestamp());
             self.locks.exclusive.grant(spans, at);

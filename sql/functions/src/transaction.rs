@@ -149,12 +149,12 @@ fn status(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
     show(host.transaction_status(number)?)
 }
 
-/// How many transactions ago a number was given; those without an age are older than all.
+/// How far a number lies behind the present one; those without an age are older than all.
 fn age(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
     let [Datum::Oid(number)] = args else { return Err(mismatch(args)) };
     Ok(Datum::Int4(match *number {
         0..=FROZEN => i32::MAX,
-        number => env.writer()?.wrapping_sub(number).cast_signed(),
+        number => host(env)?.transaction_age(number, env.transaction_time, env.statement_time)?,
     }))
 }
 

@@ -2,12 +2,10 @@
 
 use catalog::{Catalog, Descriptor};
 use catalog_store::prepared_transactions;
-use sql_error::SqlResult;
 use types::{Datum, Oid};
 
 /// Its rows, in the order of its columns.
-#[boxed::future]
-pub async fn prepared_transactions(client: &kv::Client, catalog: &Catalog) -> SqlResult<Vec<Vec<Datum>>> {
+pub fn prepared_transactions(entries: Vec<prepared_transactions::Entry>, catalog: &Catalog) -> Vec<Vec<Datum>> {
     let name = |oid: Oid| catalog.get(oid).map_or(Datum::Null, |object: &Descriptor| Datum::text(object.name()));
     let row = |entry: prepared_transactions::Entry| {
         vec![
@@ -18,5 +16,5 @@ pub async fn prepared_transactions(client: &kv::Client, catalog: &Catalog) -> Sq
             name(entry.database),
         ]
     };
-    Ok(prepared_transactions::all(client).await?.into_iter().map(row).collect())
+    entries.into_iter().map(row).collect()
 }

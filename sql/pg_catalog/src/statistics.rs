@@ -22,6 +22,11 @@ fn moment(micros: Option<i64>) -> Datum {
     micros.map_or(Datum::Null, Datum::TimestampTz)
 }
 
+/// The xid of a transaction's number; NULL for 0.
+pub(crate) fn xid(number: u64) -> Datum {
+    if number == 0 { Datum::Null } else { Datum::Oid(number as u32) }
+}
+
 /// Address and port of a client.
 fn client(session: &SessionReport) -> (Datum, Datum) {
     match session.client.parse::<SocketAddr>().ok() {
@@ -46,6 +51,8 @@ pub(crate) fn activity(source: &Source<'_>, rows: &mut Rows) {
             ("usesysid", oid(role)),
             ("usename", role_name(source, role)),
             ("application_name", Datum::text(session.application_name.as_str())),
+            ("backend_xid", xid(session.transaction_number)),
+            ("backend_xmin", xid(session.snapshot_number)),
             ("query", Datum::text("<insufficient privilege>")),
         ]);
         if may_see(&rights, session) {

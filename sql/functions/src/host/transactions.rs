@@ -14,6 +14,11 @@ pub trait Transactions {
     fn writer_number(&self, began: i64) -> SqlResult<Option<u64>> {
         self.transaction_number(began, true)
     }
+    /// `age(xid)` in a statement that began at the last of these times, its transaction at the first. It assigns no number.
+    fn transaction_age(&self, xid: u32, transaction: i64, statement: i64) -> SqlResult<i32> {
+        let _ = (xid, transaction, statement);
+        Err(sql_error::SqlError::unsupported("numbering transactions"))
+    }
     /// Whether a row's `xmin` is such a number of this transaction.
     fn is_own_writer(&self, xmin: u32) -> bool {
         let _ = xmin;

@@ -361,6 +361,8 @@ impl SessionState {
     pub(crate) fn begin_transaction(&mut self, mode: Mode) -> &mut Transaction {
         let mut txn = Transaction::begin(&self.engine, mode, micros_now());
         self.host.advisory.begin(&mut txn.kv);
+        txn.kv.set_session(self.process_id());
+        txn.kv.on_first_row_lock(Some(self.host.numbering(txn.started)));
         self.host.number_savepoints(0);
         self.txn.insert(txn)
     }

@@ -72,6 +72,7 @@ impl Session {
         let Some(mut txn) = self.state.txn.take() else { return Ok(()) };
         // It goes on without the session.
         *self.state.host.numbered.lock() = None;
+        txn.kv.on_first_row_lock(None);
         self.state.host.advisory.leave_to(&mut txn.kv).await?;
         let held = self.cancel.hold();
         let prepared = self.state.prepare_for_good(txn, gid, (owner, number), change).await;

@@ -73,6 +73,7 @@ pub(crate) struct SessionHost {
     savepoint_numbers: Mutex<Vec<Option<u64>>>,
     /// All that the transaction's savepoints have drawn, as rows have them. Each is smaller than the write that it was drawn for.
     pub(super) drawn_numbers: Mutex<BTreeSet<u32>>,
+    pub(crate) ages: Mutex<crate::transaction_numbers::Ages>,
     /// The context of the running statement, for conditions of domains.
     pub(crate) eval: ArcSwapOption<EvalContext>,
     domains: Domains,
@@ -156,6 +157,7 @@ impl SessionHost {
             numbered,
             savepoint_numbers,
             drawn_numbers: Mutex::default(),
+            ages: Mutex::default(),
             eval,
             domains,
             computed,
@@ -601,13 +603,17 @@ impl Coordination for SessionHost {
 
 impl Transactions for SessionHost {
     fn transaction_number(&self, began: i64, assign: bool) -> SqlResult<Option<u64>> {
-        let known = self.numbered.lock().filter(|(owner, _)| *owner == began).map(|(_, number)| number);
-        if known.is_some() || !assign {
-            return Ok(known);
+        if assign {
+            return Ok(Some(self.assign_number(began)));
         }
-        let number = self.engine.new_transaction_number();
-        *self.numbered.lock() = Some((began, number));
-        Ok(Some(number))
+        Ok(self.numbered.lock().filter(|(owner, _)| *owner == began).map(|(_, number)| number))
+    }
+
+    fn transaction_age(&self, xid: u32, transaction: i64, statement: i64) -> SqlResult<i32> {
+        let own = self.transaction_number(transaction, false)?;
+        let mut ages = self.ages.lock();
+        let reference = own.unwrap_or_else(|| ages.reference(statement, || self.engine.new_transaction_number()));
+        Ok(ages.age(xid, reference))
     }
 
     fn writer_number(&self, began: i64) -> SqlResult<Option<u64>> {

@@ -3,6 +3,8 @@
 //! Numbers of transactions are made by each node, so every node is asked which of its own run. One that ended while the running
 //! statement did is counted as running: the statement's rows may be those from before.
 
+use std::sync::Arc;
+
 use catalog_store::prepared_transactions;
 use functions::{RunningTransactions, host::Process};
 use sql_error::SqlResult;
@@ -13,6 +15,24 @@ impl SessionHost {
     /// The number of the open transaction, if it has one.
     pub(crate) fn own_number(&self) -> Option<u64> {
         self.numbered.lock().map(|(_, number)| number)
+    }
+
+    /// What numbers the transaction that began at this time. One that only locks rows needs a number too, by which `pg_locks` names it
+    /// to those who wait.
+    pub(crate) fn numbering(self: &Arc<Self>, began: i64) -> Box<dyn FnOnce() + Send + Sync> {
+        let host = Arc::downgrade(self);
+        Box::new(move || {
+            if let Some(host) = host.upgrade() {
+                host.assign_number(began);
+            }
+        })
+    }
+
+    /// The number of the transaction that began at this time, which gets one now if it has none.
+    pub(crate) fn assign_number(&self, began: i64) -> u64 {
+        let mut numbered = self.numbered.lock();
+        let known = numbered.filter(|(owner, _)| *owner == began);
+        numbered.insert(known.unwrap_or_else(|| (began, self.engine.new_transaction_number()))).1
     }
 
     /// The transaction has ended.

@@ -217,6 +217,10 @@ impl Transactions for WeakHost {
         self.host()?.transaction_number(began, assign)
     }
 
+    fn transaction_age(&self, xid: u32, transaction: i64, statement: i64) -> SqlResult<i32> {
+        self.host()?.transaction_age(xid, transaction, statement)
+    }
+
     fn writer_number(&self, began: i64) -> SqlResult<Option<u64>> {
         self.host()?.writer_number(began)
     }

@@ -150,7 +150,9 @@ impl SessionState {
     fn separate_reader(&mut self) -> Option<kv::Txn> {
         let options = kv::TxnOptions { read_only: true, ..kv::TxnOptions::default() };
         let has_writes = self.transaction().kv.has_writes();
-        (!has_writes).then(|| self.engine.client().begin(options))
+        let mut reader = (!has_writes).then(|| self.engine.client().begin(options))?;
+        reader.set_session(self.process_id());
+        Some(reader)
     }
 
     /// CHECKPOINT has nothing to write: what was acknowledged is in the log, and storage flushes by itself.
