@@ -52,6 +52,8 @@ pub(crate) struct Past {
     is_sampling: AtomicBool,
     /// See [`Client::history_seconds`].
     pub(crate) history_ms: AtomicU64,
+    /// See [`Client::known_safe_point`].
+    pub(crate) safe_point: AtomicU64,
 }
 
 /// How far a shard is closed.

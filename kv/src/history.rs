@@ -65,7 +65,13 @@ impl Client {
         let safe = self.meta().raise_safe_point(needed).await?;
         self.inner.snapshots.reported((at, now), tokio::time::Instant::now());
         self.inner.past.history_ms.store(now.millis() - kept.millis(), Ordering::Relaxed);
+        self.inner.past.safe_point.fetch_max(safe.0, Ordering::Relaxed);
         Ok(safe)
+    }
+
+    /// The cluster's safe point when this node last reported.
+    pub fn known_safe_point(&self) -> Timestamp {
+        Timestamp(self.inner.past.safe_point.load(Ordering::Relaxed))
     }
 
     /// How far back the retention and the protected timestamps reached when this node last reported.

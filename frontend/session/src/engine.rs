@@ -8,7 +8,7 @@ use std::{
     },
 };
 
-use access::{clock::micros_now, relation_counts::RelationCounts};
+use access::{clock::micros_now, dead_rows::DeadRows, relation_counts::RelationCounts};
 use catalog::{
     RoleDescriptor,
     temporary::{SESSION_BITS, process_ids_of},
@@ -61,6 +61,7 @@ struct Inner {
     sessions: Arc<Sessions>,
     statements: StatementCounts,
     relations: RelationCounts,
+    dead_rows: DeadRows,
     load_history: LoadHistory,
     progress: access::progress::ProgressRegistry,
     certificates: OnceLock<Box<Certificates>>,
@@ -123,6 +124,7 @@ impl Engine {
             sessions,
             statements,
             relations: RelationCounts::default(),
+            dead_rows: DeadRows::default(),
             load_history: LoadHistory::default(),
             progress: Default::default(),
             certificates: OnceLock::new(),
@@ -224,6 +226,11 @@ impl Engine {
     /// How tables and indexes were used.
     pub(crate) fn relations(&self) -> &RelationCounts {
         &self.inner.relations
+    }
+
+    /// The row versions that commits have left for garbage collection.
+    pub(crate) fn dead_rows(&self) -> &DeadRows {
+        &self.inner.dead_rows
     }
 
     /// Set when changed rows are counted, and cleared by auto-analyze.

@@ -36,7 +36,7 @@ impl Engine {
                 Sessions { found: true, ..Sessions::default() }
             }
             Some(Wish::RelationsOf(database)) => {
-                Sessions { found: true, relations: self.relations().reports(Oid(database)), ..Sessions::default() }
+                Sessions { found: true, relations: self.own_relations(Oid(database)), ..Sessions::default() }
             }
             Some(Wish::ForgetRelationsOf(database)) => {
                 self.relations().forget(Oid(database));
@@ -126,8 +126,14 @@ impl Engine {
     /// How every node that answers has used the relations of a database.
     pub(crate) async fn all_relations(&self, database: Oid) -> Vec<RelationReport> {
         let mut all = self.client().other_relations(database.0).await;
-        all.extend(self.relations().reports(database));
+        all.extend(self.own_relations(database));
         all
+    }
+
+    fn own_relations(&self, database: Oid) -> Vec<RelationReport> {
+        let mut reports = self.relations().reports(database);
+        reports.extend(self.dead_rows().reports(database, self.client().known_safe_point().millis()));
+        reports
     }
 
     /// Lets every node forget that.

@@ -20,6 +20,13 @@ impl Engine {
         self.has_changes().store(true, Ordering::Release);
     }
 
+    /// Counts the row versions that a commit has just replaced or deleted.
+    pub(crate) fn add_dead_rows(&self, database: Oid, key: Oid, rows: u64) {
+        let client = self.client();
+        let (now, safe) = (client.meta().latest_timestamp(), client.known_safe_point());
+        self.dead_rows().add(database, key, rows, now.millis(), safe.millis());
+    }
+
     /// The changes in a database by change key, summed over the nodes that answer.
     pub(crate) async fn all_changes(&self, database: Oid) -> HashMap<Oid, RowChanges> {
         RowChanges::by_key(&self.all_relations(database).await)

@@ -12,6 +12,7 @@ pub mod bind;
 mod cancel;
 pub mod check;
 pub mod clock;
+pub mod dead_rows;
 pub mod eval;
 pub mod handover;
 pub mod large_objects;

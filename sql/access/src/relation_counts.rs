@@ -138,6 +138,7 @@ impl RelationCounts {
                 inserted: of(RelationUse::Inserted),
                 updated: of(RelationUse::Updated),
                 deleted: of(RelationUse::Deleted),
+                dead: 0,
             }
         };
         self.0.iter().filter(|((of, _), _)| *of == database).map(report).collect()

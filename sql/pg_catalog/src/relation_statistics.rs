@@ -1,6 +1,6 @@
 //! How relations are used: `pg_stat_user_tables`, `pg_stat_user_indexes` and their like.
 //!
-//! Live rows are the stored row count, corrected by the changes since. Pages, dead rows and vacuums are PostgreSQL's own, and nothing
+//! Live rows are the stored row count, corrected by the changes since. Pages and vacuums are PostgreSQL's own, and nothing
 //! is counted for single transactions: these columns are zero.
 
 use std::collections::HashMap;
@@ -81,6 +81,7 @@ fn add_table(source: &Source<'_>, table: &TableDescriptor, reports: &Reports<'_>
         ("n_tup_ins", reports.sum(&[table.oid], |report| report.inserted)),
         ("n_tup_upd", reports.sum(&[table.oid], |report| report.updated)),
         ("n_tup_del", reports.sum(&[table.oid], |report| report.deleted)),
+        ("n_dead_tup", reports.sum(&[change_key(table)], |report| report.dead)),
     ]);
 }
 

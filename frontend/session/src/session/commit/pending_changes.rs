@@ -25,12 +25,17 @@ pub(crate) struct Pending {
     pub(crate) counted: bool,
     /// It has stored statistics of the columns, too.
     analyzed: bool,
+    /// Rows that it has updated or deleted, whatever the statistics cover.
+    dead: u64,
 }
 
 impl PendingChanges {
     pub(crate) fn count(&self, key: Oid, what: RelationUse, count: u64) {
         let mut tables = self.0.lock();
-        let rows = &mut tables.entry(key).or_default().rows;
+        let Pending { rows, dead, .. } = tables.entry(key).or_default();
+        if matches!(what, RelationUse::Updated | RelationUse::Deleted) {
+            *dead += count;
+        }
         match what {
             RelationUse::Inserted => rows.inserted += count,
             RelationUse::Updated => rows.updated += count,
@@ -44,7 +49,7 @@ impl PendingChanges {
         let mut tables = self.0.lock();
         let table = tables.entry(key).or_default();
         *table =
-            Pending { rows: table.rows.after_reset(analyzed), counted: true, analyzed: table.analyzed || analyzed };
+            Pending { rows: table.rows.after_reset(analyzed), counted: true, analyzed: table.analyzed || analyzed, ..*table };
     }
 
     pub(crate) fn get(&self, key: Oid) -> Option<Pending> {
@@ -69,6 +74,9 @@ impl SessionHost {
         }
         for (key, table) in tables {
             self.engine.add_changes(self.advisory.database, key, table.rows);
+            if table.dead > 0 {
+                self.engine.add_dead_rows(self.advisory.database, key, table.dead);
+            }
         }
     }
 
