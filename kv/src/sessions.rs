@@ -97,6 +97,16 @@ impl Client {
             .collect()
     }
 
+    /// The oldest notification that the listeners of every other node that answers have yet to get.
+    #[boxed::future]
+    pub async fn other_notification_tails(&self) -> Vec<(NodeId, Option<kv::NotificationTail>)> {
+        if self.cluster_version() < ClusterVersion::NOTIFICATION_TAILS {
+            return Vec::new();
+        }
+        let answers = self.ask_each(Wish::NotificationTail(kv::Done {})).await;
+        answers.into_iter().map(|(node, answer)| (node, answer.notification_tail)).collect()
+    }
+
     /// The certificates of every node that answers, this one included.
     #[boxed::future]
     pub async fn certificates(&self) -> Vec<(NodeId, kv::CertificateReport)> {

@@ -129,6 +129,9 @@ impl ClusterVersion {
     /// Policies and bodies of routines that record what their names mean. An older node would read them by the present names.
     pub const DEFINITION_NAMES: Self = Self(4);
 
+    /// The request for the oldest notification that a node's listeners have yet to get.
+    pub const NOTIFICATION_TAILS: Self = Self(4);
+
     /// Leases on what nodes cache, and commits that prove their locks on objects.
     pub const NODE_LEASES: Self = Self(4);
 

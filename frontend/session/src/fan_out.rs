@@ -52,6 +52,9 @@ impl Engine {
             }
             Some(Wish::History(_)) => Sessions { history: self.load_history().own(), ..Sessions::default() },
             Some(Wish::Certificates(_)) => Sessions { certificates: self.certificates(), ..Sessions::default() },
+            Some(Wish::NotificationTail(_)) => {
+                Sessions { notification_tail: self.notify().own_tail(), ..Sessions::default() }
+            }
             // The shards answer for their waits.
             Some(Wish::Waits(_)) | None => Sessions::default(),
         }

@@ -51,6 +51,9 @@ use crate::{
     wire::{self, DecodeError, Frame, FrameError, Request, Taken},
 };
 
+/// How long ReadyForQuery waits for notifications to be read from their queue. Those that take longer are sent later.
+const REFILL_TIME_MAX: std::time::Duration = std::time::Duration::from_secs(10);
+
 /// Why a connection ends.
 #[derive(Debug)]
 pub(crate) enum End {
@@ -356,9 +359,17 @@ impl Connection {
         }
     }
 
-    /// Tells the client what it listens to, unless a transaction is open.
-    fn write_notifications(&mut self) -> Result<(), End> {
-        notifications(&self.session, &mut self.socket.output)
+    /// Tells the client of the notifications that are pending, up to the entry `until`, as fast as it takes them.
+    async fn write_notifications(&mut self, until: u64) -> Result<(), End> {
+        loop {
+            notifications(&self.session, &mut self.socket.output)?;
+            self.bound_output().await?;
+            if !self.session.has_notifications(&mut Some(until))
+                || tokio::time::timeout(REFILL_TIME_MAX, self.session.await_notifications(until)).await.is_err()
+            {
+                return Ok(());
+            }
+        }
     }
 
     /// ReadyForQuery, preceded by the parameters that have changed.
@@ -379,7 +390,10 @@ impl Connection {
             *set = self.session.tcp_settings();
             self.control.set_tcp(*set);
         }
-        self.write_notifications()?;
+        let mut until = None;
+        if self.session.has_notifications(&mut until) {
+            Box::pin(self.write_notifications(until.unwrap_or_default())).await?;
+        }
         let status = match self.session.status() {
             TransactionStatus::Idle => response::TransactionStatus::Idle,
             TransactionStatus::InTransaction => response::TransactionStatus::Transaction,

@@ -86,8 +86,14 @@ impl Connection {
             if idle && socket.output.len() < OUTPUT_BYTES && session.poll_notified(cx).is_ready() {
                 notifications(session, &mut socket.output)?;
                 socket.mark_due();
+                // More may wait than is taken at once.
+                cx.waker().wake_by_ref();
             }
+            let was_full = socket.output.len() >= OUTPUT_BYTES;
             let flushed = socket.poll_flush_due(cx)?;
+            if was_full && socket.output.len() < OUTPUT_BYTES {
+                cx.waker().wake_by_ref();
+            }
             if flushed.is_pending() && socket.input.len() >= needs.max(AHEAD_BYTES) {
                 // The client sends but does not read.
                 return Poll::Pending;

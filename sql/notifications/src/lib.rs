@@ -13,17 +13,20 @@
 //!   connection ends: never with something left out.
 //! * Room is bounded: for what one transaction says, for what is kept for nodes that are slow, and for what waits for a
 //!   client.
+//! * What finds no room in memory stays in the queue, and a sender is refused before it overwrites that (`tail`). Only a listener
+//!   whose node does not answer can miss something.
 
 mod hub;
 mod inbox;
 mod queue;
 mod said;
+mod tail;
 
 use std::sync::Arc;
 
 pub use hub::Hub;
 pub use inbox::Inbox;
-pub use queue::{Sender, append};
+pub use queue::Sender;
 pub use said::{Said, SaidMark, Wish};
 
 /// What a client that listens is told.
@@ -35,10 +38,4 @@ pub struct Notification {
     pub payload: Arc<str>,
     /// Process id of the session that has said it.
     pub pid: i32,
-}
-
-impl Notification {
-    fn bytes(&self) -> usize {
-        size_of::<Self>() + self.channel.len() + self.payload.len()
-    }
 }

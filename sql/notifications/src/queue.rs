@@ -35,11 +35,11 @@ pub(crate) struct Entry {
     pub notifications: Vec<Notification>,
 }
 
-/// Writes what a transaction has said, as the last thing before its commit. Answers the number of the last entry.
-pub async fn append(txn: &mut kv::Txn, sender: Sender, messages: &[Message]) -> SqlResult<u64> {
+/// Writes what a transaction has said, as the last thing before its commit. Answers the numbers of its entries.
+pub(crate) async fn append(txn: &mut kv::Txn, sender: Sender, messages: &[Message]) -> SqlResult<RangeInclusive<u64>> {
     let key = catalog_store::notified_key();
     let mut number = decode_number(lock_position(txn, &key).await?.as_deref());
-    let mut rest = messages;
+    let (first, mut rest) = (number + 1, messages);
     while !rest.is_empty() {
         number += 1;
         let (entry, taken) = encode(number, sender, rest);
@@ -47,7 +47,7 @@ pub async fn append(txn: &mut kv::Txn, sender: Sender, messages: &[Message]) -> 
         rest = &rest[taken..];
     }
     txn.put(key, Bytes::copy_from_slice(&number.to_be_bytes()));
-    Ok(number)
+    Ok(first..=number)
 }
 
 /// The number of the newest entry.

@@ -25,8 +25,8 @@ pub trait Coordination {
         Vec::new()
     }
     /// What part of the room for notifications is taken by those that this node has yet to deliver.
-    fn notification_queue_usage(&self) -> f64 {
-        0.0
+    fn notification_queue_usage(&self) -> SqlResult<f64> {
+        Ok(0.0)
     }
 }
 

@@ -26,7 +26,7 @@ fn notify(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
 pub(crate) static NOTIFY: &[Function] = &[
     function("pg_notify", &[T, T], Oid::VOID, notify).lenient().volatile(),
     function("pg_notification_queue_usage", &[], Oid::FLOAT8, |env, _| {
-        Ok(Datum::Float8(host(env)?.notification_queue_usage()))
+        Ok(Datum::Float8(host(env)?.notification_queue_usage()?))
     })
     .volatile(),
 ];

@@ -30,7 +30,22 @@ impl Session {
         }
     }
 
-    /// What the client is to be told now.
+    /// Whether the client is due more notifications before it is told that the session is ready. `until` is `None` at the first
+    /// call, and keeps those that are committed meanwhile from prolonging that.
+    #[inline]
+    pub fn has_notifications(&self, until: &mut Option<u64>) -> bool {
+        self.state.block == Block::None
+            && self.state.txn.is_none()
+            && self.state.engine.notify().is_pending(&self.state.host.inbox, until)
+    }
+
+    /// Waits until those can be taken: they may have to be read from the queue first.
+    pub fn await_notifications(&self, until: u64) -> impl Future<Output = ()> + use<> {
+        let inbox = Arc::clone(&self.state.host.inbox);
+        std::future::poll_fn(move |context| inbox.poll_refilled(context, until))
+    }
+
+    /// The next notifications that the client is to be told of now.
     ///
     /// # Errors
     /// Something was lost, which ends the connection.
@@ -38,7 +53,7 @@ impl Session {
         if self.state.block != Block::None || self.state.txn.is_some() {
             return Ok(Vec::new());
         }
-        let waiting = self.state.host.inbox.take()?;
+        let waiting = self.state.engine.notify().take(&self.state.host.inbox)?;
         if waiting.is_empty() {
             return Ok(Vec::new());
         }
@@ -89,7 +104,7 @@ impl SessionState {
             }
         }
         if !new.is_empty() {
-            self.engine.notify().listen(self.database, &new, &self.host.inbox).await?;
+            self.engine.notify().listen(self.database, &new, &self.host.inbox, self.process_id()).await?;
         }
         let mut speech = Speech { said, number: None, new };
         if let Err(error) = self.write_speech(txn, &mut speech).await {
@@ -106,12 +121,12 @@ impl SessionState {
         }
         let sender = notifications::Sender { database: self.database, pid: self.process_id() };
         if !txn.kv.is_past() {
-            speech.number = Some(notifications::append(&mut txn.kv, sender, messages).await?);
+            speech.number = Some(self.engine.notify().append(&mut txn.kv, sender, messages).await?);
             return Ok(());
         }
         // Nothing can be written in the past.
         let mut present = self.engine.client().begin(kv::TxnOptions::default());
-        speech.number = Some(notifications::append(&mut present, sender, messages).await?);
+        speech.number = Some(self.engine.notify().append(&mut present, sender, messages).await?);
         present.commit().await?;
         Ok(())
     }

@@ -588,8 +588,8 @@ impl Coordination for SessionHost {
         self.channels.lock().iter().map(ToString::to_string).collect()
     }
 
-    fn notification_queue_usage(&self) -> f64 {
-        self.engine.notify().usage()
+    fn notification_queue_usage(&self) -> SqlResult<f64> {
+        wait(self.engine.notify().usage())
     }
 
     fn advisory_lock(&self, lock: AdvisoryLock, transaction: bool, wait: bool) -> SqlResult<bool> {

@@ -207,8 +207,8 @@ impl Coordination for WeakHost {
         self.0.upgrade().map_or_else(Vec::new, |host| host.listening())
     }
 
-    fn notification_queue_usage(&self) -> f64 {
-        self.0.upgrade().map_or(0.0, |host| host.notification_queue_usage())
+    fn notification_queue_usage(&self) -> SqlResult<f64> {
+        self.host()?.notification_queue_usage()
     }
 }
 
