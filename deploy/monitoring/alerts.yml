@@ -44,6 +44,37 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }} keeps more than six hours of history. See sharddb.protected_timestamps."
+      - alert: ShardDBOldSnapshot
+        expr: sharddb_oldest_snapshot_seconds > 3600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A snapshot on {{ $labels.instance }} has held back garbage collection for an hour. See backend_xmin in pg_stat_activity."
+      # The next four come from the meta group's leader. The last minutes count, so that a change of leader does not reset them.
+      - alert: ShardDBShardsUnavailable
+        expr: max by (job) (max_over_time(sharddb_unavailable_shards[2m])) > 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "Shards of {{ $labels.job }} have lost their majority. sharddb.shards lists them as offline."
+      - alert: ShardDBShardsUnderReplicated
+        expr: max by (job) (max_over_time(sharddb_under_replicated_shards[2m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Shards of {{ $labels.job }} lack a replica. See sharddb.nodes and sharddb.jobs."
+      - alert: ShardDBBackupScheduleFails
+        expr: max by (job) (max_over_time(sharddb_failing_backup_schedules[2m])) > 0
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "A backup schedule of {{ $labels.job }} fails. sharddb.jobs has the error."
+      - alert: ShardDBSlotLost
+        expr: max by (job) (max_over_time(sharddb_lost_replication_slots[2m])) > 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "A replication slot of {{ $labels.job }} has lost its history. See wal_status in pg_replication_slots."
       - alert: ShardDBQueriesWait
         expr: sharddb_queries_waiting > 0
         for: 10m

@@ -168,8 +168,8 @@ impl Instance {
         let addresses = Addresses { sql: sql_addr, rpc: rpc_addr, http: http_addr };
         let volumes = Arc::new(Volumes::start(claimed, &config, rpc, &addresses, integrity).await?);
         let directory = volumes.first_directory();
-        let (engine, relay, ready, probe) = Default::default();
-        let status = Arc::new(Status { volumes: Arc::clone(&volumes), engine, relay, ready, probe });
+        let (engine, relay, ready, probe, cluster_gauges) = Default::default();
+        let status = Arc::new(Status { volumes: Arc::clone(&volumes), engine, relay, ready, probe, cluster_gauges });
         attachments.start(&volumes, &config)?;
         let console = config.console.then(|| http::console(&status, &config, sql_addr));
         let http = tokio::spawn(http::serve(http, Arc::clone(&status), console, tls.clone()));

@@ -87,7 +87,13 @@ impl Engine {
         sessions
     }
 
-    /// The same with what they wait for.
+    /// Whether a node that answers has a session with this process id.
+    #[boxed::future]
+    pub async fn has_session(&self, pid: i32) -> bool {
+        pid != 0 && self.all_sessions().await.iter().any(|session| session.pid == pid)
+    }
+
+    /// The sessions of every node that answers, with what they wait for.
     pub(crate) async fn sessions_with_waits(&self) -> Vec<SessionReport> {
         // Waits first: a session that was found waiting has entered its transaction before.
         let waits = self.client().lock_waits().await;

@@ -25,7 +25,7 @@ use prometheus_client::encoding::prometheus_text;
 use session::Engine;
 use tokio::net::TcpListener;
 
-use crate::{Config, Volume, monitoring::exposition, volumes::Volumes};
+use crate::{Config, Volume, monitoring::{ClusterGauges, exposition}, volumes::Volumes};
 
 /// What the HTTP address answers from.
 pub(crate) struct Status {
@@ -37,6 +37,7 @@ pub(crate) struct Status {
     /// Clients are served.
     pub(crate) ready: AtomicBool,
     pub(crate) probe: probe::Probe,
+    pub(crate) cluster_gauges: ClusterGauges,
 }
 
 impl Status {
@@ -114,5 +115,6 @@ async fn readyz(State(status): State<Arc<Status>>) -> impl IntoResponse {
 
 /// Prometheus' text format.
 async fn metrics(State(status): State<Arc<Status>>) -> impl IntoResponse {
-    ([(header::CONTENT_TYPE, prometheus_text::CONTENT_TYPE)], exposition::text(&status.volumes, status.engine.get()))
+    let text = exposition::text(&status.volumes, status.engine.get(), &status.cluster_gauges).await;
+    ([(header::CONTENT_TYPE, prometheus_text::CONTENT_TYPE)], text)
 }

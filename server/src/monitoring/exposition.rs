@@ -7,6 +7,7 @@ use prometheus_client::{
 };
 use session::Engine;
 
+use super::{ClusterGauges, cluster_gauges::ClusterValues};
 use crate::{Volume, system::resident_bytes, volumes::Volumes};
 
 /// What the text says of a number.
@@ -47,10 +48,15 @@ const SUMS: [Sum; 14] = [
     }),
 ];
 
-/// Everything this process knows of itself.
-pub(crate) fn text(volumes: &Volumes, engine: Option<&Engine>) -> String {
+/// Everything this process knows of itself, and of the cluster if it leads the meta group.
+pub(crate) async fn text(volumes: &Volumes, engine: Option<&Engine>, gauges: &ClusterGauges) -> String {
+    let of_cluster = match engine.filter(|_| volumes.iter().any(Volume::leads_meta)) {
+        Some(engine) => gauges.read(engine).await,
+        None => ClusterValues::default(),
+    };
     let mut exposition = Exposition(Registry::with_prefix("sharddb"));
     exposition.collect(volumes, engine);
+    exposition.cluster(of_cluster);
     exposition.0.register_collector(Box::new(telemetry::metrics::Latencies));
     let mut text = String::new();
     prometheus_text::encode(&mut text, &exposition.0).expect("a string takes any text");
@@ -91,6 +97,18 @@ impl Exposition {
         }
     }
 
+    fn cluster(&mut self, values: ClusterValues) {
+        let numbers = [
+            ("under_replicated_shards", "Shards with fewer working replicas than they should have", values.shards.under_replicated),
+            ("unavailable_shards", "Shards without a working majority", values.shards.unavailable),
+            ("failing_backup_schedules", "Backup schedules whose last attempt has failed", values.failing_schedules),
+            ("lost_replication_slots", "Replication slots whose history is no longer kept", values.lost_slots),
+        ];
+        for (name, help, value) in numbers {
+            self.number(name, &format!("{help}; only from the meta group's leader"), Kind::Gauge, value);
+        }
+    }
+
     fn engine(&mut self, engine: &Engine) {
         let queries = engine.queries();
         let numbers = [
@@ -122,6 +140,7 @@ impl Exposition {
             ),
             ("remote_tasks", "Tasks that this node runs for others", engine.client().tasks().running() as u64),
             ("snapshots", "Snapshots in use", engine.client().snapshots_in_use() as u64),
+            ("oldest_snapshot_seconds", "Age of the oldest snapshot in use; 0 without any", oldest_snapshot_seconds(engine)),
         ];
         for (name, help, value) in present {
             self.number(name, help, Kind::Gauge, value);
@@ -135,6 +154,11 @@ impl Exposition {
             Kind::Counter => self.0.register(name, help.trim(), ConstCounter::new(value)),
         }
     }
+}
+
+fn oldest_snapshot_seconds(engine: &Engine) -> u64 {
+    let now_ms = access::clock::micros_now().unsigned_abs() / 1000;
+    engine.client().oldest_snapshot().map_or(0, |snapshot| now_ms.saturating_sub(snapshot.millis()) / 1000)
 }
 
 /// What writes may still use on the fullest volume that works.

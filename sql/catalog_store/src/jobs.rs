@@ -24,6 +24,9 @@ const UNFINISHED_MAX: usize = 64;
 /// The setting of the meta group that says that there has been a job. Until then no node looks for any.
 const IN_USE: &str = "jobs:in_use";
 
+/// `what` of a backup schedule.
+const SCHEDULE: &str = "backup schedule";
+
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Job {
     pub id: u64,
@@ -194,7 +197,7 @@ impl Job {
         client.meta().cluster().put_setting(Setting { name: IN_USE.to_owned(), value: Some(String::new()) }).await?;
         let what = match &task {
             Task::Backup(BackupTask { schedule: None, .. }) => "backup",
-            Task::Backup(_) => "backup schedule",
+            Task::Backup(_) => SCHEDULE,
             Task::Restore(_) => "restore",
             Task::Subscription(_) => "subscription",
         };
@@ -221,6 +224,11 @@ impl Job {
         records::update(client, &job.name(), |_| Ok(Some(job.clone()))).await?;
         store.job_added.notify_one();
         Ok(job)
+    }
+
+    /// Whether it is a backup schedule, or was one.
+    pub fn is_schedule(&self) -> bool {
+        self.what == SCHEDULE
     }
 
     /// Every job, the oldest first. Asks only the meta group while there has never been one.

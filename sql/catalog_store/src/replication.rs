@@ -35,6 +35,13 @@ impl Record for Slot {
 }
 
 impl Slot {
+    /// The protected timestamp from which on its history is kept; `None` if the slot is lost. A session that reads the slot pins
+    /// its history, also beyond the protection's expiry.
+    pub fn kept_by<'p>(&self, protections: &'p [kv::Protection], is_active: bool) -> Option<&'p kv::Protection> {
+        let name = Self::protection(&self.name);
+        protections.iter().find(|protection| protection.name == name && (is_active || !protection.is_expired))
+    }
+
     /// The name of the protected timestamp that keeps the history which a slot's consumer has yet to read.
     pub fn protection(name: &str) -> String {
         format!("slot {name}")

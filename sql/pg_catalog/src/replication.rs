@@ -151,10 +151,9 @@ fn subscription_row(subscription: &Subscription, is_enabled: bool) -> Vec<Datum>
 async fn slots(client: &kv::Client, source: &Source<'_>) -> SqlResult<Vec<Vec<Datum>>> {
     let protections = client.protections().await?;
     let row = |slot: &Slot| {
-        let protection = protections.iter().find(|protection| protection.name == Slot::protection(&slot.name));
         let holds = |session: &SessionReport| session.pid == slot.holder && session.database == slot.database.0;
         let is_active = source.sessions.iter().any(holds);
-        let kept = protection.filter(|protection| is_active || !protection.is_expired);
+        let kept = slot.kept_by(&protections, is_active);
         vec![
             name(&slot.name),
             name("pgoutput"),
