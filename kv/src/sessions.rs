@@ -97,6 +97,16 @@ impl Client {
             .collect()
     }
 
+    /// What the sessions of every other node that answers have recently done.
+    #[boxed::future]
+    pub async fn other_session_histories(&self) -> Vec<(NodeId, Vec<kv::SessionInterval>)> {
+        if self.cluster_version() < ClusterVersion::SESSION_HISTORY {
+            return Vec::new();
+        }
+        let answers = self.ask_each(Wish::SessionHistory(kv::Done {})).await;
+        answers.into_iter().map(|(node, answer)| (node, answer.session_history)).collect()
+    }
+
     /// The oldest notification that the listeners of every other node that answers have yet to get.
     #[boxed::future]
     pub async fn other_notification_tails(&self) -> Vec<(NodeId, Option<kv::NotificationTail>)> {

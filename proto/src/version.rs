@@ -132,6 +132,9 @@ impl ClusterVersion {
     /// The request for the oldest notification that a node's listeners have yet to get.
     pub const NOTIFICATION_TAILS: Self = Self(4);
 
+    /// The request for a node's history of active sessions.
+    pub const SESSION_HISTORY: Self = Self(4);
+
     /// Leases on what nodes cache, and commits that prove their locks on objects.
     pub const NODE_LEASES: Self = Self(4);
 

@@ -174,6 +174,11 @@ impl Activity {
         Arc::clone(&self.present.lock().query)
     }
 
+    /// Whether it runs a statement.
+    pub(crate) fn is_active(&self) -> bool {
+        self.cancel.is_running()
+    }
+
     fn present(&self) -> Present {
         self.present.lock().clone()
     }

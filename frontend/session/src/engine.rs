@@ -24,7 +24,7 @@ use settings::AccessFile;
 use sql_error::SqlResult;
 
 use crate::{
-    LoadHistory, activity::Sessions, login_settings::LoginSettings, mock_secret::MockSecret, plan_cache::PlanCache,
+    LoadHistory, SessionHistory, activity::Sessions, login_settings::LoginSettings, mock_secret::MockSecret, plan_cache::PlanCache,
     session::lacks_only_statistics, transaction_numbers::TransactionNumbers,
 };
 
@@ -63,6 +63,7 @@ struct Inner {
     relations: RelationCounts,
     dead_rows: DeadRows,
     load_history: LoadHistory,
+    session_history: SessionHistory,
     progress: access::progress::ProgressRegistry,
     certificates: OnceLock<Box<Certificates>>,
     /// Changed rows have been counted since auto-analyze last looked.
@@ -126,6 +127,7 @@ impl Engine {
             relations: RelationCounts::default(),
             dead_rows: DeadRows::default(),
             load_history: LoadHistory::default(),
+            session_history: SessionHistory::default(),
             progress: Default::default(),
             certificates: OnceLock::new(),
             has_changes: AtomicBool::new(false),
@@ -211,6 +213,11 @@ impl Engine {
     /// The recent load, which the server records.
     pub fn load_history(&self) -> &LoadHistory {
         &self.inner.load_history
+    }
+
+    /// What its sessions have recently done.
+    pub(crate) fn session_history(&self) -> &SessionHistory {
+        &self.inner.session_history
     }
 
     /// Says who knows this process's certificates. The first word counts.

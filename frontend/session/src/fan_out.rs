@@ -55,6 +55,9 @@ impl Engine {
             Some(Wish::NotificationTail(_)) => {
                 Sessions { notification_tail: self.notify().own_tail(), ..Sessions::default() }
             }
+            Some(Wish::SessionHistory(_)) => {
+                Sessions { session_history: self.session_history().own(), ..Sessions::default() }
+            }
             // The shards answer for their waits.
             Some(Wish::Waits(_)) | None => Sessions::default(),
         }

@@ -27,6 +27,7 @@ mod reclaim;
 mod retrainer;
 mod row_changes;
 mod session;
+mod session_history;
 mod task_pool;
 mod transaction_numbers;
 mod virtuals;
@@ -42,4 +43,5 @@ pub use session::{
     Columns, CopyIn, CopyOut, DeferredInserts, Elevated, JobTarget, NoticeStream, Observation, Outcome, Parsed,
     PipelinedWrites, Prepared, Replicated, Session, SessionStart, TransactionStatus,
 };
+pub use session_history::SessionHistory;
 pub use task_pool::{Ended, TaskPool};

@@ -13,7 +13,7 @@ use proto::{
 };
 
 /// Seconds of an interval and for how long such intervals are kept: a close view of the present, and a coarse one of the past.
-const TIERS: [(u64, u64); 2] = [(LoadHistory::INTERVAL_SECONDS, 15 * 60), (60, 6 * 3600)];
+pub(crate) const TIERS: [(u64, u64); 2] = [(LoadHistory::INTERVAL_SECONDS, 15 * 60), (60, 6 * 3600)];
 /// The busiest spans kept of an interval: about as many as a heat map has rows.
 const SPANS_MAX: usize = 32;
 /// Seconds after its end until every node has recorded an interval.

@@ -94,6 +94,12 @@ impl VirtualTables for Virtuals {
                     let samples = self.engine.load_history().of_cluster(client.other_histories().await);
                     Some(cluster_tables::load_history(&samples, &client.meta().cluster().range_reports().await?))
                 }
+                "sharddb" if name == "session_history" => {
+                    let client = self.engine.client();
+                    let mut nodes = client.other_session_histories().await;
+                    nodes.push((proto::NodeId(client.node()), self.engine.session_history().own()));
+                    Some(cluster_tables::session_history(&nodes, &source))
+                }
                 "sharddb" => cluster_tables::rows(name, ddl::Env::store(&self.engine), &source).await?,
                 _ => None,
             };

@@ -20,7 +20,7 @@ use crate::{
 const LIMITS: Limits = Limits { rows: 1000, bytes: 8 << 20 };
 
 /// Each path with its query. The comment in them keeps them out of the list of statements.
-const VIEWS: [(&str, &str); 11] = [
+const VIEWS: [(&str, &str); 12] = [
     ("/health", include_str!("../views/health.sql")),
     ("/history", include_str!("../views/history.sql")),
     ("/nodes", include_str!("../views/nodes.sql")),
@@ -29,6 +29,7 @@ const VIEWS: [(&str, &str); 11] = [
     ("/jobs", include_str!("../views/jobs.sql")),
     ("/statements", include_str!("../views/statements.sql")),
     ("/connections", include_str!("../views/connections.sql")),
+    ("/activity", include_str!("../views/activity.sql")),
     ("/tables", include_str!("../views/tables.sql")),
     ("/settings", include_str!("../views/settings.sql")),
     ("/advice", include_str!("../views/advice.sql")),

@@ -6,7 +6,7 @@ use crate::Console;
 
 const SCRIPT: &str = "text/javascript; charset=utf-8";
 
-const FILES: [(&str, &str, &str); 15] = [
+const FILES: [(&str, &str, &str); 16] = [
     ("/", "text/html; charset=utf-8", include_str!("../web/index.html")),
     ("/console/style.css", "text/css; charset=utf-8", include_str!("../web/style.css")),
     ("/console/icon.svg", "image/svg+xml", include_str!("../web/icon.svg")),
@@ -20,6 +20,7 @@ const FILES: [(&str, &str, &str); 15] = [
     ("/console/pages/cluster.js", SCRIPT, include_str!("../web/pages/cluster.js")),
     ("/console/pages/statements.js", SCRIPT, include_str!("../web/pages/statements.js")),
     ("/console/pages/connections.js", SCRIPT, include_str!("../web/pages/connections.js")),
+    ("/console/pages/activity.js", SCRIPT, include_str!("../web/pages/activity.js")),
     ("/console/pages/lists.js", SCRIPT, include_str!("../web/pages/lists.js")),
     ("/console/pages/sql.js", SCRIPT, include_str!("../web/pages/sql.js")),
 ];

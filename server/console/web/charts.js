@@ -18,6 +18,8 @@ const COUNT_MIN = 12;
 /** The colors of lines that a theme has. Further lines differ by their dashes. */
 const COLORS = 3;
 const DASHES = ["solid", "dash", "dot", "dashdot"];
+/** Characters of a name that fit beside the pointer. */
+const LABEL_MAX = 40;
 
 let period = Object.keys(PERIODS)[0];
 
@@ -82,6 +84,19 @@ export function lines(element, { times, samples }, series, unit) {
     draw(element, traces, { range: [0, top], nticks: 5, tickformat: format, hoverformat: format, ticksuffix: unit }, { hovermode: "x unified", legend });
 }
 
+/** Plotly reads tags in labels. @param {string} label */
+function plain(label) {
+    return label.replace(/[&<>]/g, (character) => `&#${character.charCodeAt(0)};`);
+}
+
+/** Stacked bars, without a legend. @param {HTMLElement} element @param {string[]} times @param {{name: string, color: string, values: number[]}[]} layers */
+export function stack(element, times, layers) {
+    const traces = layers.map((layer) => ({ type: "bar", name: plain(layer.name.slice(0, LABEL_MAX)), x: times, y: layer.values, marker: { color: color(layer.color) } }));
+    const top = 1.1 * Math.max(1, ...times.map((_, at) => layers.reduce((sum, { values }) => sum + values[at], 0)));
+    const layout = { barmode: "stack", bargap: 0.1, showlegend: false, hovermode: "x unified" };
+    draw(element, traces.length ? traces : [{ type: "bar", x: times, y: times.map(() => 0) }], { range: [0, top], nticks: 5, hoverformat: ",.3~r" }, layout);
+}
+
 /** @param {HTMLElement} element @param {string[]} times @param {string[]} labels @param {(number | null)[][]} rates A row for each label. */
 export function heatMap(element, times, labels, rates) {
     // On a linear scale one burst would hide all other load.
@@ -90,8 +105,7 @@ export function heatMap(element, times, labels, rates) {
     const trace = {
         type: "heatmap",
         x: times,
-        // Plotly reads tags in labels.
-        y: labels.map((label) => label.replace(/[&<>]/g, (character) => `&#${character.charCodeAt(0)};`)),
+        y: labels.map(plain),
         z: rates.map((row) => row.map((rate) => rate && scaled(rate))),
         customdata: rates,
         zmin: 0,

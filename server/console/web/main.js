@@ -4,6 +4,7 @@ import { call, leave, logIn, rows, session } from "./api.js";
 import { release } from "./charts.js";
 import { alertBox, attempt, button, el } from "./dom.js";
 import { count } from "./format.js";
+import { activity } from "./pages/activity.js";
 import { cluster } from "./pages/cluster.js";
 import { connections } from "./pages/connections.js";
 import { advice, jobs, settings, tables } from "./pages/lists.js";
@@ -21,6 +22,7 @@ const PAGES = {
     overview: ["Overview", overview, 5],
     cluster: ["Nodes and shards", cluster, 5],
     statements: ["Statements", statements, 10],
+    activity: ["Activity", activity, 10],
     connections: ["Connections", connections, 3],
     jobs: ["Jobs and backups", jobs, 3],
     tables: ["Tables", tables, 30],

@@ -1,4 +1,4 @@
-//! Records this node's load at the end of each interval, for `sharddb.load_history`.
+//! Records this node's load at the end of each interval, for `sharddb.load_history`, and its active sessions each second.
 
 use std::{sync::Arc, time::Duration};
 
@@ -7,7 +7,7 @@ use proto::{
     kv::{LoadSample, NodeUsage, SpanLoad},
     meta::RangeDescriptor,
 };
-use session::{Engine, LoadHistory};
+use session::{Engine, LoadHistory, SessionHistory};
 use telemetry::metrics::StatementKind;
 use tokio::time::{sleep, timeout};
 
@@ -19,6 +19,21 @@ const SHARDS_TIME: Duration = Duration::from_millis(500);
 
 /// Runs until it is dropped.
 pub(crate) async fn run(engine: Engine, volumes: Arc<Volumes>) {
+    tokio::join!(sample_sessions(engine.clone()), sample_load(engine, volumes));
+}
+
+async fn sample_sessions(engine: Engine) {
+    let clock = SystemClock::new();
+    loop {
+        let now_ms = clock.now_ms();
+        // In the middle of the second, away from clients that act on the full one and from the end of an interval.
+        let due_ms = (now_ms + 501).next_multiple_of(1000) - 500;
+        sleep(Duration::from_millis(due_ms - now_ms + 1)).await;
+        SessionHistory::sample(&engine, due_ms.div_ceil(1000)).await;
+    }
+}
+
+async fn sample_load(engine: Engine, volumes: Arc<Volumes>) {
     let (clock, mut before) = (SystemClock::new(), totals(&engine));
     let mut cpu_before = system::cpu_ms();
     loop {

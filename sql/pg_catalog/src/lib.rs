@@ -64,6 +64,7 @@ use self::rows::Rows;
 pub use self::{
     pushdown::{Pushdown, extent},
     relation_statistics::OF_RELATIONS,
+    statistics::wait_event,
 };
 
 /// What rows are made from.

@@ -37,7 +37,12 @@ fn client(session: &SessionReport) -> (Datum, Datum) {
 
 /// Whether the user may see what a session does.
 pub(crate) fn may_see(rights: &Rights<'_>, session: &SessionReport) -> bool {
-    rights.has_role(Oid(session.role)) || rights.has_role(PredefinedRole::READ_ALL_STATS)
+    may_see_role(rights, Oid(session.role))
+}
+
+/// Whether the user may see what the sessions of a role do.
+pub(crate) fn may_see_role(rights: &Rights<'_>, role: Oid) -> bool {
+    rights.has_role(role) || rights.has_role(PredefinedRole::READ_ALL_STATS)
 }
 
 pub(crate) fn activity(source: &Source<'_>, rows: &mut Rows) {
@@ -89,13 +94,19 @@ pub(crate) fn awaited_relation(session: &SessionReport) -> Option<Oid> {
     u32::try_from(object.id).ok().filter(|_| object.class == proto::LockedObject::RELATION).map(Oid)
 }
 
+/// `wait_event_type` and `wait_event` of a session, for `pg_stat_activity` and `sharddb.session_history`.
+pub fn wait_event(session: &SessionReport) -> Option<(&str, &str)> {
+    match awaited_lock(session) {
+        _ if session.state != "active" => Some(("Client", "ClientRead")),
+        Some(kind) => Some(("Lock", kind)),
+        None => None,
+    }
+}
+
 /// What a session does.
 fn add_work(session: &SessionReport, rows: &mut Rows) {
-    let (wait_type, wait) = match awaited_lock(session) {
-        _ if session.state != "active" => (Datum::text("Client"), Datum::text("ClientRead")),
-        Some(kind) => (Datum::text("Lock"), Datum::text(kind)),
-        None => (Datum::Null, Datum::Null),
-    };
+    let (wait_type, wait) =
+        wait_event(session).map_or((Datum::Null, Datum::Null), |(kind, event)| (Datum::text(kind), Datum::text(event)));
     let (address, port) = client(session);
     rows.set([
         ("client_addr", address),

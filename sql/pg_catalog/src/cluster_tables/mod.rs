@@ -6,6 +6,7 @@ mod hotspots;
 mod jobs;
 mod nodes;
 mod places;
+mod sessions;
 mod shards;
 
 use std::cell::LazyCell;
@@ -16,7 +17,7 @@ use kv::ReplicaChecksum;
 use sql_error::SqlResult;
 use types::{Datum, Oid};
 
-pub use self::history::load_history;
+pub use self::{history::load_history, sessions::session_history};
 use self::{nodes::Owners, places::Places};
 use crate::{Source, array};
 
