@@ -90,7 +90,9 @@ impl Snapshots {
     /// Notes a report that was begun at `at` and `now`, and has been answered by `present`.
     pub(crate) fn reported(&self, (at, now): (Instant, Timestamp), present: Instant) {
         let (live, mut reported) = (self.live.lock(), self.reported.write());
-        reported.lapsed.retain(|snapshot| live.range((*snapshot, Holder::MIN)..=(*snapshot, Holder::MAX)).next().is_some());
+        reported
+            .lapsed
+            .retain(|snapshot| live.range((*snapshot, Holder::MIN)..=(*snapshot, Holder::MAX)).next().is_some());
         if let Some((last_at, last_now)) = reported.last.replace((at, now))
             && present.duration_since(last_at) >= REPORT_AGE_MAX
         {

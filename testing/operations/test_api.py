@@ -58,7 +58,7 @@ def test_passwords_and_access_rules_hold(start):
         for user, password in [("ann", "wrong"), ("postgres", ""), ("nobody", "right")]:
             assert Api(node).json("login", {"user": user, "password": password})["error"]["sqlstate"] == "28P01"
         api = Api(node).log_in("ann", "right")
-        for view in ["health", "history", "nodes", "events", "jobs", "statements", "connections", "tables", "settings", "advice"]:
+        for view in ["health", "history", "nodes", "events", "jobs", "statements", "activity", "connections", "tables", "settings", "advice"]:
             assert "hidden" not in str(api.json(view)["rows"]), view
         assert api.status("plan", {"sql": "TABLE hidden"}) == 403
         admin.execute("ALTER ROLE ann PASSWORD 'new'")

@@ -20,6 +20,7 @@ PAGES = {
     "Overview": "Commits",
     "Nodes and shards": "zone c",
     "Statements": "SELECT v FROM kv WHERE k = $1",
+    "Activity": "By statement",
     "Connections": "sharddb",
     "Jobs and backups": "No backup has been made yet.",
     "Tables": "hash (k)",
@@ -171,6 +172,12 @@ def test_only_a_privileged_role_cancels_a_blocked_statement(page, demo):
         log_in(page)
         visit(page, "Connections", f"waits for {holder.info.backend_pid}")
         picture(page, "blocked")
+        visit(page, "Activity", "Lock: transactionid")
+        expect(page.locator("main")).to_contain_text(f'UPDATE "{HOSTILE}" SET n = n + ?')
+        expect(page.get_by_role("img", name="By role").locator(".bars .point").first).to_be_attached()
+        assert page.locator("main img").count() == 0
+        picture(page, "waits")
+        visit(page, "Connections", f"waits for {holder.info.backend_pid}")
         cancel.click()
         assert isinstance(blocked.exception(PATIENCE_SECONDS), psycopg.errors.QueryCanceled)
 

@@ -13,7 +13,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
-from servers import eventually, free_port
+from servers import cluster, eventually, free_port
 
 MONITORING = Path(__file__).parents[2] / "deploy/monitoring"
 
@@ -38,6 +38,37 @@ def test_promtool_accepts_metrics_rules_and_dashboard(start, tmp_path):
     subprocess.run(["promtool", "check", "metrics"], input=metrics, text=True, check=True)
     used = set(re.findall(r"sharddb_\w+", " ".join(queries) + (MONITORING / "alerts.yml").read_text()))
     assert used and used <= set(re.findall(r"^sharddb_\w+", metrics, re.MULTILINE))
+
+
+def test_alerts_fire_when_they_should() -> None:
+    subprocess.run(["promtool", "test", "rules", Path(__file__).with_name("alert_cases.yml")], check=True)
+
+
+def test_metrics_show_a_failing_schedule_and_a_lost_slot(start, tmp_path) -> None:
+    node, backups = start(), tmp_path / "backups"
+    node.sql("SELECT pg_create_logical_replication_slot('feed', 'pgoutput')")
+    node.sql(f"BACKUP TO '{backups}' WITH (every = '1 second')")
+    eventually("a backup", lambda: node.value("SELECT count(*) FROM sharddb.jobs WHERE state = 'waiting'"))
+    assert (node.metric("failing_backup_schedules"), node.metric("lost_replication_slots")) == (0, 0)
+    backups.rename(tmp_path / "moved")
+    backups.write_text("not a directory")
+    node.sql("CREATE TABLE t AS SELECT 1")
+    name = node.value("SELECT name FROM sharddb.protected_timestamps WHERE name LIKE '%feed%'")
+    node.sql(f"ALTER SYSTEM RELEASE PROTECTED TIMESTAMP '{name}'")
+    eventually("both", lambda: (node.metric("failing_backup_schedules"), node.metric("lost_replication_slots")) == (1, 1))
+    node.sql("SELECT pg_drop_replication_slot('feed')")
+    schedule = node.value("SELECT job_id FROM sharddb.jobs WHERE what = 'backup schedule'")
+    node.sql(f"ALTER SYSTEM CANCEL JOB {schedule}")
+    eventually("neither", lambda: (node.metric("failing_backup_schedules"), node.metric("lost_replication_slots")) == (0, 0))
+
+
+def test_one_node_reports_under_replicated_shards() -> None:
+    with cluster(3) as nodes:
+        eventually("none", lambda: [node.metric("under_replicated_shards") for node in nodes] == [0, 0, 0])
+        shards = nodes[0].value("SELECT count(*) FROM sharddb.shards")
+        nodes[2].kill()
+        eventually("all", lambda: sorted(node.metric("under_replicated_shards") for node in nodes[:2]) == [0, shards])
+        assert [node.metric("unavailable_shards") for node in nodes[:2]] == [0, 0]
 
 
 def test_histograms_count_what_happens(start, tmp_path):

@@ -24,8 +24,8 @@ use settings::AccessFile;
 use sql_error::SqlResult;
 
 use crate::{
-    LoadHistory, SessionHistory, activity::Sessions, login_settings::LoginSettings, mock_secret::MockSecret, plan_cache::PlanCache,
-    session::lacks_only_statistics, transaction_numbers::TransactionNumbers,
+    LoadHistory, SessionHistory, activity::Sessions, login_settings::LoginSettings, mock_secret::MockSecret,
+    plan_cache::PlanCache, session::lacks_only_statistics, transaction_numbers::TransactionNumbers,
 };
 
 /// How an engine is set up.

@@ -64,7 +64,8 @@ impl Engine {
     }
 
     fn own_sessions(&self) -> Vec<SessionReport> {
-        let (progress, snapshots, now) = (ddl::Env::progress(self), self.client().snapshots_of_sessions(), micros_now());
+        let (progress, snapshots, now) =
+            (ddl::Env::progress(self), self.client().snapshots_of_sessions(), micros_now());
         let snapshot_of = |pid| snapshots.get(&pid).map_or(0, |snapshot| number_of_snapshot(*snapshot, now));
         let complete = |report: SessionReport| SessionReport {
             progress: progress.of(report.pid),
@@ -105,7 +106,8 @@ impl Engine {
         let is_behind_no_session = |wait: &LockWait| {
             places.contains_key(&wait.waiter) && wait.blockers.first().is_some_and(|txn| !places.contains_key(txn))
         };
-        let prepared = if waits.iter().any(is_behind_no_session) { self.prepared_numbers().await } else { HashMap::new() };
+        let prepared =
+            if waits.iter().any(is_behind_no_session) { self.prepared_numbers().await } else { HashMap::new() };
         attach_waits(&mut sessions, waits, &prepared);
         sessions
     }

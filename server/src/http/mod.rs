@@ -25,7 +25,11 @@ use prometheus_client::encoding::prometheus_text;
 use session::Engine;
 use tokio::net::TcpListener;
 
-use crate::{Config, Volume, monitoring::{ClusterGauges, exposition}, volumes::Volumes};
+use crate::{
+    Config, Volume,
+    monitoring::{ClusterGauges, exposition},
+    volumes::Volumes,
+};
 
 /// What the HTTP address answers from.
 pub(crate) struct Status {

@@ -84,7 +84,9 @@ async fn failing_schedules(engine: &Engine) -> SqlResult<u64> {
     let mut jobs = Job::all(engine.client()).await?;
     jobs.retain(Job::is_schedule);
     // A schedule that has ended for good counts until another one is made, or makes a backup.
-    let is_replaced = |job: &Job| jobs.iter().any(|other| other.id != job.id && other.task.is_some() && other.since_ms >= job.since_ms);
+    let is_replaced = |job: &Job| {
+        jobs.iter().any(|other| other.id != job.id && other.task.is_some() && other.since_ms >= job.since_ms)
+    };
     let is_failing = |job: &&Job| match job.state {
         JobState::Failed => !is_replaced(job),
         state => state.needs_runner() && job.error.is_some(),

@@ -99,7 +99,11 @@ impl Exposition {
 
     fn cluster(&mut self, values: ClusterValues) {
         let numbers = [
-            ("under_replicated_shards", "Shards with fewer working replicas than they should have", values.shards.under_replicated),
+            (
+                "under_replicated_shards",
+                "Shards with fewer working replicas than they should have",
+                values.shards.under_replicated,
+            ),
             ("unavailable_shards", "Shards without a working majority", values.shards.unavailable),
             ("failing_backup_schedules", "Backup schedules whose last attempt has failed", values.failing_schedules),
             ("lost_replication_slots", "Replication slots whose history is no longer kept", values.lost_slots),
@@ -140,7 +144,11 @@ impl Exposition {
             ),
             ("remote_tasks", "Tasks that this node runs for others", engine.client().tasks().running() as u64),
             ("snapshots", "Snapshots in use", engine.client().snapshots_in_use() as u64),
-            ("oldest_snapshot_seconds", "Age of the oldest snapshot in use; 0 without any", oldest_snapshot_seconds(engine)),
+            (
+                "oldest_snapshot_seconds",
+                "Age of the oldest snapshot in use; 0 without any",
+                oldest_snapshot_seconds(engine),
+            ),
         ];
         for (name, help, value) in present {
             self.number(name, help, Kind::Gauge, value);

@@ -59,7 +59,9 @@ struct Period {
 
 impl Periods {
     fn add(&mut self, rows: u64, at_ms: u64, safe_ms: u64) {
-        if let Some(newest) = self.0.last_mut().filter(|newest| at_ms < (newest.first_ms + PERIOD_MS).max(newest.last_ms)) {
+        if let Some(newest) =
+            self.0.last_mut().filter(|newest| at_ms < (newest.first_ms + PERIOD_MS).max(newest.last_ms))
+        {
             (newest.last_ms, newest.rows) = (newest.last_ms.max(at_ms), newest.rows + rows);
             return;
         }

@@ -76,7 +76,8 @@ pub(crate) fn locks(source: &Source<'_>, rows: &mut Rows) {
         }
     }
     let waits = source.sessions.iter().filter_map(|session| session.wait.as_ref());
-    let prepared: BTreeSet<u64> = waits.filter(|wait| wait.is_blocker_prepared).map(|wait| wait.blocker_number).collect();
+    let prepared: BTreeSet<u64> =
+        waits.filter(|wait| wait.is_blocker_prepared).map(|wait| wait.blocker_number).collect();
     for number in prepared {
         add_own_xid(number, format!("-1/{}", number as u32), Datum::Null, rows);
     }

@@ -2,7 +2,7 @@
 
 import { rows } from "../api.js";
 import { periodPicker, stack, timeline } from "../charts.js";
-import { card, code, el, update } from "../dom.js";
+import { card, el, update } from "../dom.js";
 import { number } from "../format.js";
 
 /** @typedef {import("../api.js").Row} Row */
@@ -45,7 +45,7 @@ function legend(layers, isCode) {
     const items = layers.map(({ name, color, total }) => el("li", {},
         el("span", `swatch ${color}`),
         el("strong", {}, `${number((100 * total) / whole)} %`),
-        isCode && color !== "dim" ? code(name) : el("span", {}, name),
+        isCode && color !== "dim" ? el("code", { title: name }, name) : el("span", {}, name),
     ));
     return items.length ? items : [el("li", "dim", "No session that you may see was found active.")];
 }
@@ -55,7 +55,7 @@ export function activity(root, left) {
     /** @type {Row[]} */
     let known = [];
     const parts = Object.entries(DIMENSIONS).map(([dimension, title]) => (
-        { dimension, title, chart: el("div", { className: "chart", role: "img", ariaLabel: title }), list: el("ul", "legend") }
+        { dimension, title, chart: el("div", { className: "chart", role: "img", ariaLabel: title }), list: el("ul", "shares") }
     ));
     const draw = () => {
         const { times, samples } = timeline(intervals(known));

@@ -48,8 +48,12 @@ impl PendingChanges {
     pub(crate) fn reset(&self, key: Oid, analyzed: bool) {
         let mut tables = self.0.lock();
         let table = tables.entry(key).or_default();
-        *table =
-            Pending { rows: table.rows.after_reset(analyzed), counted: true, analyzed: table.analyzed || analyzed, ..*table };
+        *table = Pending {
+            rows: table.rows.after_reset(analyzed),
+            counted: true,
+            analyzed: table.analyzed || analyzed,
+            ..*table
+        };
     }
 
     pub(crate) fn get(&self, key: Oid) -> Option<Pending> {

@@ -114,6 +114,10 @@ impl Session {
     pub(crate) fn note_end(&self) {
         let open = self.state.transaction_began().filter(|_| self.state.block != Block::None);
         let failed = self.state.block == Block::Failed;
+        // DDL has written too, though it has locked no row.
+        if let Some(txn) = self.state.txn.as_ref().filter(|txn| txn.changes.is_some()) {
+            self.state.host.assign_number(txn.started);
+        }
         self.activity.end(micros_now(), open, failed);
     }
 
