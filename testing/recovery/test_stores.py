@@ -5,9 +5,11 @@ import http.server
 import threading
 import time
 from collections import Counter
+from collections.abc import Iterator
 from contextlib import contextmanager
 
-from conftest import SECRET
+import pytest
+from conftest import SECRET, Bucket
 from servers import cluster, eventually
 
 
@@ -31,16 +33,20 @@ class Relay(http.server.BaseHTTPRequestHandler):
         self.close_connection = True
         if tries == 1:
             return None
-        upstream = http.client.HTTPConnection(store.upstream)
+        status, headers, content = self.ask_upstream(body)
+        if tries == 2 and self.command != "GET":
+            return None
+        return self.answer(status, headers, content[: len(content) // 2] if tries == 2 else content)
+
+    do_PUT = do_POST = do_HEAD = do_DELETE = do_GET
+
+    def ask_upstream(self, body: bytes) -> tuple[int, list[tuple[str, str]], bytes]:
+        upstream = http.client.HTTPConnection(self.server.upstream)
         upstream.request(self.command, self.path, body, dict(self.headers))
         answer = upstream.getresponse()
         content = answer.read()
         upstream.close()
-        if tries == 2 and self.command != "GET":
-            return None
-        return self.answer(answer.status, answer.getheaders(), content[: len(content) // 2] if tries == 2 else content)
-
-    do_PUT = do_POST = do_HEAD = do_DELETE = do_GET
+        return answer.status, answer.getheaders(), content
 
     def answer(self, status, headers, content):
         self.send_response_only(status)
@@ -88,6 +94,78 @@ def test_a_backup_and_a_restore_sit_out_an_outage(s3, full):
             assert max(tries for (method, _), tries in store.tries.items() if method == command) <= 4, store.tries
         assert node.checksums("copy") == node.checksums("shop")
         assert node.json("backup", "verify", "--from", s3.url(f"outage{full}"))["backups"] == 1
+
+
+class Coded(Relay):
+    """Answers each write first with an error whose status does not tell that it will pass."""
+
+    def do_GET(self) -> None:
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        with self.server.lock:
+            self.server.tries[self.command, self.path] += 1
+            is_first = self.server.tries[self.command, self.path] % 2 == 1
+        if self.command == "PUT" and (is_first or "refused" in self.path):
+            status, code = (409, "ConditionalRequestConflict") if "If-None-Match" in self.headers else (400, "RequestTimeout")
+            self.send(status, f"<Error><Code>{'InvalidArgument' if 'refused' in self.path else code}</Code></Error>")
+        elif self.command == "POST" and self.server.tries["POST", self.path] == 1:
+            self.send(200, "<Error><Code>InternalError</Code></Error>")
+        elif self.command == "POST" and self.server.tries["POST", self.path] == 2:
+            self.send(200, "<DeleteResult><Error><Key>a</Key><Code>SlowDown</Code><Message/></Error></DeleteResult>")
+        else:
+            self.answer(*self.ask_upstream(body))
+
+    do_PUT = do_POST = do_HEAD = do_DELETE = do_GET
+
+    def send(self, status: int, xml: str) -> None:
+        self.answer(status, [("Content-Length", str(len(xml)))], xml.encode())
+
+
+class Slow(Relay):
+    """Takes longer for a large file, in both directions, than a store may be silent."""
+
+    LARGE_BYTES, SECONDS = 2 << 20, 35
+
+    def do_GET(self) -> None:
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        status, headers, content = self.ask_upstream(body)
+        if max(len(body), len(content)) < self.LARGE_BYTES:
+            return self.answer(status, headers, content)
+        self.server.tries[self.command, self.path] += 1
+        time.sleep(self.SECONDS if body else 0)
+        self.answer(status, headers, b"")
+        for at in range(self.SECONDS if content else 0):
+            time.sleep(1)
+            self.wfile.write(content[len(content) * at // self.SECONDS : len(content) * (at + 1) // self.SECONDS])
+        return None
+
+    do_PUT = do_POST = do_HEAD = do_DELETE = do_GET
+
+
+@contextmanager
+def relayed(s3: Bucket, relay: type[Relay], prefix: str) -> Iterator[tuple[Store, str]]:
+    with failing(s3, 0) as store:
+        store.RequestHandlerClass = relay
+        yield store, s3.url(prefix).replace(s3.endpoint, f"http://127.0.0.1:{store.server_port}")
+
+
+def test_errors_that_pass_are_told_by_their_codes(s3: Bucket) -> None:
+    with cluster(1) as (node,), relayed(s3, Coded, "coded") as (store, url):
+        for _ in range(2):
+            node.sql(f"BACKUP TO '{url}' WITH (full)")
+        time.sleep(1.1)
+        node.json("backup", "prune", "--from", url, "--retention", "1 second")
+        assert max(tries for (method, _), tries in store.tries.items() if method == "POST") > 2
+        assert node.json("backup", "verify", "--from", s3.url("coded"))["backups"] == 1
+        assert "InvalidArgument" in node.error(f"BACKUP TO '{url.replace('/coded', '/refused')}'")
+
+
+@pytest.mark.slow
+def test_a_large_file_gets_the_time_that_it_needs(s3: Bucket) -> None:
+    with cluster(1) as (node,), relayed(s3, Slow, "slow") as (store, url):
+        node.sql("CREATE TABLE t AS SELECT string_agg(sha256(int4send(n)), '') AS v FROM generate_series(1, 100000) n")
+        node.sql(f"BACKUP TO '{url}'")
+        assert node.json("backup", "verify", "--from", url)["backups"] == 1
+        assert {(method, tries) for (method, _), tries in store.tries.items()} == {("PUT", 1), ("GET", 1)}
 
 
 def test_the_url_wins_over_the_environment(s3, monkeypatch):

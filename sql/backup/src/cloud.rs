@@ -7,20 +7,41 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
+    time::Duration,
 };
 
+use bytes::Bytes;
+use futures::TryStreamExt;
 use object_store::{
-    ClientOptions, ObjectStore, RetryConfig,
+    ClientConfigKey, ClientOptions, ObjectStore, RetryConfig,
     aws::{AmazonS3Builder, AmazonS3ConfigKey},
     azure::{AzureConfigKey, MicrosoftAzureBuilder},
     client::{
-        HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService, ReqwestConnector,
+        HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpResponseBody, HttpService,
+        ReqwestConnector,
     },
     gcp::{GoogleCloudStorageBuilder, GoogleConfigKey},
     path::Path,
     prefix::PrefixStore,
 };
 use url::Url;
+
+/// How long a store may be silent, before an answer or within one.
+const SILENCE_MAX: Duration = Duration::from_secs(30);
+/// The progress of an upload cannot be seen, so it gets the further time that it takes at so many bytes a second.
+const UPLOAD_RATE_MIN: u64 = 128 << 10;
+/// Several times the largest file, which has a row of 260 MiB.
+const ANSWER_BYTES_MAX: usize = 2 << 30;
+
+/// Codes of errors after which AWS's own clients try again, although the status is 200, 400 or 409.
+const PASSING_CODES: [&str; 6] = [
+    "RequestTimeout",
+    "InternalError",
+    "SlowDown",
+    "ServiceUnavailable",
+    "ConditionalRequestConflict",
+    "OperationAborted",
+];
 
 type Pairs = Vec<(String, String)>;
 
@@ -134,6 +155,8 @@ pub(crate) fn open(url: &Url, mut options: Pairs, connector: &Connector) -> Resu
     macro_rules! build {
         ($builder:ty, $environment:expr) => {{
             let builder = <$builder>::new().with_retry(retry).with_http_connector(connector.clone());
+            // The library's own limit is for a whole request of any size. It applies only if an option sets it.
+            let builder = builder.with_client_options(ClientOptions::new().with_timeout_disabled());
             let options = $environment.options(&variables, options)?.into_iter();
             options
                 .fold(builder, |builder, (key, value)| builder.with_config(key, value))
@@ -156,6 +179,10 @@ enum Outage {
     Transport(HttpError),
     #[error("the store answers with status {0}")]
     Status(u16),
+    #[error("the store answers with the error {0}")]
+    Code(&'static str),
+    #[error("the store has not answered for {} seconds", .0.as_secs())]
+    Silence(Duration),
 }
 
 /// Whether a request may succeed if it is sent again.
@@ -183,7 +210,8 @@ impl HttpConnector for Connector {
         let connect = |options: &ClientOptions| ReqwestConnector::default().connect(options);
         // A machine without certificates can still reach a store by plain HTTP.
         let client = connect(options).or_else(|_| connect(&options.clone().with_no_system_certificates(true)))?;
-        Ok(HttpClient::new(Watched { client, connector: self.clone() }))
+        let has_timeout = options.get_config_value(&ClientConfigKey::Timeout).is_some();
+        Ok(HttpClient::new(Watched { client, connector: self.clone(), has_timeout }))
     }
 }
 
@@ -191,23 +219,70 @@ impl HttpConnector for Connector {
 struct Watched {
     client: HttpClient,
     connector: Connector,
+    /// An option limits the time of a whole request, in place of the limits here.
+    has_timeout: bool,
+}
+
+impl Watched {
+    async fn within<T>(
+        &self,
+        limit: Duration,
+        step: impl Future<Output = Result<T, HttpError>>,
+    ) -> Result<T, HttpError> {
+        let step = async { step.await.map_err(|error| HttpError::new(error.kind(), Outage::Transport(error))) };
+        if self.has_timeout {
+            return step.await;
+        }
+        let silent = |_| Err(HttpError::new(HttpErrorKind::Timeout, Outage::Silence(limit)));
+        tokio::time::timeout(limit, step).await.unwrap_or_else(silent)
+    }
+
+    /// Reads for as long as bytes keep coming.
+    async fn read(&self, body: HttpResponseBody) -> Result<Bytes, HttpError> {
+        let (mut parts, mut whole) = (body.bytes_stream(), Vec::new());
+        while let Some(part) = self.within(SILENCE_MAX, parts.try_next()).await? {
+            if whole.len() + part.len() > ANSWER_BYTES_MAX {
+                return Err(HttpError::new(
+                    HttpErrorKind::Decode,
+                    std::io::Error::from(std::io::ErrorKind::FileTooLarge),
+                ));
+            }
+            whole.extend_from_slice(&part);
+        }
+        Ok(whole.into())
+    }
+}
+
+/// The code of an error in an answer's XML that asks for another try. A name in it has its angle brackets escaped.
+fn passing_code(xml: &[u8]) -> Option<&'static str> {
+    let xml = String::from_utf8_lossy(xml);
+    PASSING_CODES.into_iter().find(|code| xml.contains(&format!("<Code>{code}</Code>")))
 }
 
 #[async_trait::async_trait]
 impl HttpService for Watched {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let answer = self.client.execute(request).await;
+        // The deletion of many files reports its errors with status 200.
+        let is_deletion =
+            request.method() == "POST" && request.uri().query().is_some_and(|query| query.starts_with("delete"));
+        let upload = Duration::from_secs(request.body().content_length() as u64 / UPLOAD_RATE_MIN);
+        let answer = self.within(SILENCE_MAX + upload, self.client.execute(request)).await;
         if !answer.as_ref().is_err_and(|error| matches!(error.kind(), HttpErrorKind::Connect | HttpErrorKind::Timeout))
         {
             self.connector.was_reached.store(true, Ordering::Relaxed);
         }
-        match answer.map(|answer| (answer.status().as_u16(), answer)) {
-            Ok((status @ (408 | 429 | 500 | 502..=504), _)) => {
-                Err(HttpError::new(HttpErrorKind::Request, Outage::Status(status)))
-            }
-            Ok((_, answer)) => Ok(answer),
-            Err(error) => Err(HttpError::new(error.kind(), Outage::Transport(error))),
+        let (head, body) = answer?.into_parts();
+        let status = head.status.as_u16();
+        if matches!(status, 408 | 429 | 500 | 502..=504) {
+            return Err(HttpError::new(HttpErrorKind::Request, Outage::Status(status)));
         }
+        let body = self.read(body).await?;
+        if (is_deletion || matches!(status, 400 | 409))
+            && let Some(code) = passing_code(&body)
+        {
+            return Err(HttpError::new(HttpErrorKind::Request, Outage::Code(code)));
+        }
+        Ok(HttpResponse::from_parts(head, body.into()))
     }
 }
 

@@ -110,13 +110,15 @@ impl Location {
     where
         F: Future<Output = object_store::Result<T>>,
     {
-        let (began, mut pause) = (Instant::now(), PAUSES.0);
+        let (began, mut first_failure, mut pause) = (Instant::now(), None, PAUSES.0);
         loop {
             let error = match request().await {
                 Err(error) if cloud::is_outage(&error) => error,
                 outcome => return outcome,
             };
-            if began.elapsed() > if self.connector.was_reached() { OUTAGE_MAX } else { UNREACHED_MAX } {
+            // The first attempt at a large file may itself take longer than an outage may.
+            let outage = first_failure.get_or_insert_with(Instant::now).elapsed();
+            if outage > OUTAGE_MAX || (!self.connector.was_reached() && began.elapsed() > UNREACHED_MAX) {
                 return Err(error);
             }
             if (PAUSES.1 / 2..PAUSES.1).contains(&pause) {
