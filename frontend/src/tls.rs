@@ -1,8 +1,8 @@
 //! TLS: the server's certificate and key, and who signs those of clients. A reload reads the files again for new connections.
 
 use std::{
-    fs::File,
-    io::{self, BufReader},
+    fs,
+    io::{self, Cursor},
     path::{Path, PathBuf},
     pin::Pin,
     sync::Arc,
@@ -186,8 +186,10 @@ fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     if all.is_empty() { Err(missing(path, "certificate")) } else { Ok(all) }
 }
 
-fn open(path: &Path) -> Result<BufReader<File>, TlsError> {
-    File::open(path).map(BufReader::new).map_err(|source| unreadable(path, source))
+/// A PEM file without byte order marks, each of which would hide the certificate or key after it.
+fn open(path: &Path) -> Result<Cursor<String>, TlsError> {
+    let bytes = fs::read(path).map_err(|source| unreadable(path, source))?;
+    Ok(Cursor::new(String::from_utf8_lossy(&bytes).replace('\u{feff}', "")))
 }
 
 fn unreadable(path: &Path, source: io::Error) -> TlsError {

@@ -80,8 +80,10 @@ fn named(name: &str) -> DistinguishedName {
     names
 }
 
+/// A PEM file, without the byte order mark that an editor may have added.
 fn read(file: &Path) -> Result<String, CertificateError> {
-    fs::read_to_string(file).map_err(|source| CertificateError::File { file: file.to_owned(), source })
+    let text = fs::read_to_string(file).map_err(|source| CertificateError::File { file: file.to_owned(), source })?;
+    Ok(text.replace('\u{feff}', ""))
 }
 
 /// Writes a certificate that everybody may read and a key that only its owner may.

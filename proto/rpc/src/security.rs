@@ -4,8 +4,8 @@
 //! that the network is trusted.
 
 use std::{
-    fs::File,
-    io::{self, BufReader},
+    fs,
+    io::{self, Cursor},
     net::IpAddr,
     path::{Path, PathBuf},
     sync::Arc,
@@ -199,7 +199,9 @@ fn malformed(file: &Path, error: pem::Error) -> SecurityError {
     SecurityError::Read { file: file.to_owned(), source: std::io::Error::other(error) }
 }
 
-fn open(file: &Path) -> Result<BufReader<File>, SecurityError> {
+/// A PEM file without byte order marks, each of which would hide the certificate or key after it.
+fn open(file: &Path) -> Result<Cursor<String>, SecurityError> {
     let failed = |source| SecurityError::Read { file: PathBuf::from(file), source };
-    File::open(file).map(BufReader::new).map_err(failed)
+    let bytes = fs::read(file).map_err(failed)?;
+    Ok(Cursor::new(String::from_utf8_lossy(&bytes).replace('\u{feff}', "")))
 }

@@ -331,7 +331,7 @@ fn encryption(place: &Place, options: &mut Options) -> Result<Encryption, Client
 
 /// The password of the first line of a file for passwords (`host:port:database:user:password`) that fits.
 fn noted(file: &str, wanted: [&str; 4]) -> Option<String> {
-    file.lines().filter(|line| !line.starts_with('#')).find_map(|line| {
+    file.trim_start_matches('\u{feff}').lines().filter(|line| !line.starts_with('#')).find_map(|line| {
         let mut fields = vec![String::new()];
         let mut characters = line.chars();
         while let Some(c) = characters.next() {

@@ -4,8 +4,8 @@
 //! answers.
 
 use std::{
-    fs::File,
-    io::{self, BufReader},
+    fs,
+    io::{self, Cursor},
     path::Path,
     sync::Arc,
 };
@@ -143,9 +143,11 @@ fn explained(error: &impl std::fmt::Display) -> String {
         .to_owned()
 }
 
-fn open(path: &Path) -> io::Result<BufReader<File>> {
+/// A PEM file without byte order marks, each of which would hide the certificate or key after it.
+fn open(path: &Path) -> io::Result<Cursor<String>> {
     let named = |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
-    Ok(BufReader::new(File::open(path).map_err(named)?))
+    let bytes = fs::read(path).map_err(named)?;
+    Ok(Cursor::new(String::from_utf8_lossy(&bytes).replace('\u{feff}', "")))
 }
 
 /// Without roots it takes any certificate whose key the server has.

@@ -25,7 +25,7 @@ pub struct TokenError {
 
 /// Reads a token from a file.
 pub(crate) fn read(path: &Path) -> Result<JoinToken, TokenError> {
-    let token = fs::read_to_string(path).and_then(|text| parse(&text));
+    let token = fs::read_to_string(path).and_then(|text| parse(text.trim_start_matches('\u{feff}')));
     token.map_err(|source| TokenError { path: path.to_owned(), source })
 }
 

@@ -20,6 +20,9 @@ use crate::{
 /// Manifests that are read at once. An archive has thousands of small ones.
 const MANIFESTS_AT_ONCE: usize = 16;
 
+/// An editor may put it before the passphrase in a file.
+const BYTE_ORDER_MARK: char = '\u{feff}';
+
 /// Cheap to clone.
 #[derive(Clone)]
 pub struct Repository(Arc<Inner>);
@@ -119,10 +122,28 @@ impl Repository {
 
     /// The location's key, which is derived once. Without a salt it is a new one.
     pub(crate) async fn key(&self, salt: Option<&str>) -> SqlResult<Option<Arc<Key>>> {
-        let Some(passphrase) = self.0.passphrase.clone() else { return Ok(None) };
+        let Some(passphrase) = self.0.passphrase.as_deref() else { return Ok(None) };
         let salt = salt.map_or_else(Key::new_salt, str::to_owned);
-        let derive = || async { blocking(move || Key::derive(&passphrase, salt).map(Arc::new)).await? };
-        self.0.key.get_or_try_init(derive).await.map(|key| Some(Arc::clone(key)))
+        self.0.key.get_or_try_init(|| self.derive_key(passphrase, salt)).await.map(|key| Some(Arc::clone(key)))
+    }
+
+    /// A byte order mark is no part of a passphrase. Release 0.2.0 took it for one, and its locations keep that key.
+    #[boxed::future]
+    async fn derive_key(&self, passphrase: &str, salt: String) -> SqlResult<Arc<Key>> {
+        let derive = |passphrase: &str| {
+            let (passphrase, salt) = (passphrase.to_owned(), salt.clone());
+            blocking(move || Key::derive(&passphrase, salt).map(Arc::new))
+        };
+        let Some(unmarked) = passphrase.strip_prefix(BYTE_ORDER_MARK) else { return derive(passphrase).await? };
+        let marked = derive(passphrase).await??;
+        // More than one is tried, so that a damaged manifest does not make the others unreadable.
+        for number in self.numbers().await?.into_iter().rev().take(MANIFESTS_AT_ONCE) {
+            let stored = self.location().get(&manifest::name_of(number)).await?;
+            if manifest::decode(number, &stored).is_ok_and(|signed| marked.has_signed(signed.json, signed.signature)) {
+                return Ok(marked);
+            }
+        }
+        derive(unmarked).await?
     }
 
     pub(crate) async fn put_manifest(&self, manifest: &Manifest) -> SqlResult<()> {

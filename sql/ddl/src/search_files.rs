@@ -29,7 +29,7 @@ async fn read_file(folder: Option<&Path>, name: &str, limit: u64) -> io::Result<
     if tokio::fs::metadata(&path).await?.len() > limit {
         return Err(io::ErrorKind::FileTooLarge.into());
     }
-    tokio::fs::read_to_string(path).await
+    Ok(tokio::fs::read_to_string(path).await?.trim_start_matches('\u{feff}').to_owned())
 }
 
 fn failure(folder: Option<&Path>, file: &SearchFile, error: &io::Error) -> SqlError {

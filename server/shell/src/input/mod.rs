@@ -11,6 +11,9 @@ use std::{
 
 pub(crate) use self::{assistant::Names, terminal::Terminal};
 
+/// An editor may put it before a script, and psql skips it.
+const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
+
 /// What an input gives.
 pub(crate) enum Line {
     Text(String),
@@ -85,6 +88,9 @@ impl Script {
             return Ok(None);
         }
         self.number += 1;
+        if self.number == 1 && line.starts_with(BYTE_ORDER_MARK) {
+            line.drain(..BYTE_ORDER_MARK.len());
+        }
         String::from_utf8(line).map(Some).map_err(|_| io::Error::other("the script is not UTF-8"))
     }
 }
