@@ -59,6 +59,20 @@ def test_a_retrained_index_finds_the_nearest(nodes, ids, condition):
         assert recall(connection, ids, condition) > 0.9
 
 
+def test_a_lowered_bound_ends_a_search_with_the_rows_that_it_has(nodes: list[Node]) -> None:
+    with nodes[-1].connect() as connection:
+        connection.execute("CREATE TABLE listed AS TABLE items; CREATE INDEX ON listed USING ivfflat (v) WITH (lists = 50)")
+        for table, bound in [("items", "hnsw.max_scan_tuples = 1500"), ("listed", "ivfflat.max_probes = 10")]:
+            rare = f"SELECT id FROM {table} WHERE label + 0 = 7 ORDER BY v <-> '{VECTORS[-1]}' LIMIT 60"
+            every = connection.execute(rare).fetchall()
+            connection.execute(f"SET {bound}")
+            some = connection.execute(rare).fetchall()
+            assert len(every) == 60 and 0 < len(some) < 40 and some == [row for row in every if row in some]
+            nearest = f"SELECT count(*) FROM (SELECT FROM {table} ORDER BY v <-> '{VECTORS[-1]}' LIMIT %d) s"
+            assert connection.execute(nearest % 10).fetchall() == [(10,)]
+            assert 10 < connection.execute(nearest % 5000).fetchall()[0][0] < 3000
+
+
 @FILTERS
 def test_a_search_finds_the_nearest_in_four_round_trips(nodes, ids, condition):
     with nodes[-1].connect() as connection:

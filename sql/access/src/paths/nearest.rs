@@ -34,6 +34,8 @@ const USUAL_EF_SEARCH: f64 = 40.0;
 const DEPTH_EXPONENT: f64 = 1.0 / 3.0;
 /// Lists that hold this many times fewer entries than expected are widened by this factor.
 const WIDENING: usize = 4;
+/// The default of `hnsw.max_scan_tuples`. Only a lower value asks to trade rows for time.
+const USUAL_SCAN_TUPLES: usize = 20_000;
 /// Lists that the coordinator scans at once.
 const SCANNED_LISTS_MAX: usize = 64;
 
@@ -115,18 +117,21 @@ struct Effort {
     /// The multiple of the usual entries that are scored.
     factor: f64,
     lists_min: usize,
-    /// Beyond either, the table is read instead.
+    /// A search that has reached either answers with the rows that it has.
     lists_max: usize,
-    depth_max: usize,
+    tuples_max: Option<usize>,
 }
 
 impl Effort {
     fn of(method: IndexMethod, session: &EvalContext) -> Self {
-        let mut effort =
-            Self { factor: 1.0, lists_min: 1, lists_max: usize::MAX, depth_max: Rank::WANTED_MAX as usize };
+        let mut effort = Self { factor: 1.0, lists_min: 1, lists_max: usize::MAX, tuples_max: None };
         if method == IndexMethod::Hnsw {
-            effort.factor = setting(session, "hnsw.ef_search").unwrap_or(USUAL_EF_SEARCH) / USUAL_EF_SEARCH;
-            effort.depth_max = effort.depth_max.min(setting(session, "hnsw.max_scan_tuples").unwrap_or(usize::MAX));
+            let ef_search = setting(session, "hnsw.ef_search").unwrap_or(USUAL_EF_SEARCH);
+            effort.factor = ef_search / USUAL_EF_SEARCH;
+            let lowered =
+                setting::<usize>(session, "hnsw.max_scan_tuples").filter(|tuples| *tuples < USUAL_SCAN_TUPLES);
+            // As in pgvector, it does not cut the first `ef_search` candidates short.
+            effort.tuples_max = lowered.map(|tuples| tuples.max(ef_search as usize));
         } else {
             effort.lists_min = setting(session, "ivfflat.probes").unwrap_or(1);
             effort.lists_max = effort.lists_min.max(setting(session, "ivfflat.max_probes").unwrap_or(usize::MAX));
@@ -146,17 +151,22 @@ pub struct VectorSearch<'s> {
 pub struct Candidates {
     /// Keys of rows, the nearest first.
     pub keys: Vec<Bytes>,
-    /// The index has no others.
+    /// The index has no others, or the session's settings allow no more.
     pub are_all: bool,
 }
 
 impl VectorSearch<'_> {
     /// The most candidates that may be asked for.
     pub fn depth_max(&self) -> usize {
-        self.effort.depth_max
+        self.effort.tuples_max.unwrap_or(usize::MAX).min(Rank::WANTED_MAX as usize)
     }
 
-    /// At least `depth` candidates, or all. `None` if the query cannot be scored, or that takes more than a search may.
+    /// Whether the session prefers fewer rows to a scan of the table.
+    pub fn is_bounded(&self) -> SqlResult<bool> {
+        Ok(self.effort.tuples_max.is_some() || self.effort.lists_max < self.codebook.get()?.lists())
+    }
+
+    /// At least `depth` candidates, or all that the settings allow. `None` if the query cannot be scored.
     #[boxed::future]
     pub async fn candidates(&self, reader: &SnapshotReader, depth: usize) -> SqlResult<Option<Candidates>> {
         let (codebook, trained_rows) = (self.codebook.get()?, self.codebook.rows.max(1) as f64);
@@ -165,18 +175,15 @@ impl VectorSearch<'_> {
             .max(2.0 * depth as f64);
         let mut count = ((entries / trained_rows * codebook.lists() as f64).ceil() as usize)
             .clamp(self.effort.lists_min, self.effort.lists_max);
-        while depth <= self.effort.depth_max
-            && count <= self.effort.lists_max
-            && let Some((scorer, lists)) = self.query.as_vector().and_then(|query| codebook.probe(query, count))
-        {
+        let count_max = self.effort.lists_max.min(codebook.lists());
+        while let Some((scorer, lists)) = self.query.as_vector().and_then(|query| codebook.probe(query, count)) {
             let (keys, scored) = self.rank(reader, &scorer, lists, depth).await?;
-            let is_whole = count >= codebook.lists();
-            let is_enough =
-                scored >= depth && (scored * WIDENING >= entries as usize || count == self.effort.lists_max);
+            let is_whole = count >= count_max;
+            let is_enough = scored >= depth && scored * WIDENING >= entries as usize;
             if is_whole || is_enough {
                 return Ok(Some(Candidates { are_all: is_whole && keys.len() == scored, keys }));
             }
-            count = count.saturating_mul((entries as usize / scored.max(1)).max(WIDENING)).min(codebook.lists());
+            count = count.saturating_mul((entries as usize / scored.max(1)).max(WIDENING)).min(count_max);
         }
         Ok(None)
     }

@@ -149,6 +149,12 @@ const OF_HALFVEC: [Line; 8] = [
     ("vector", IndexMethod::Ivfflat, "halfvec_cosine_ops", Oid::HALFVEC, false),
 ];
 
+const OF_BITS: [Line; 3] = [
+    ("vector", IndexMethod::Hnsw, "bit_hamming_ops", Oid::BIT, false),
+    ("vector", IndexMethod::Hnsw, "bit_jaccard_ops", Oid::BIT, false),
+    ("vector", IndexMethod::Ivfflat, "bit_hamming_ops", Oid::BIT, false),
+];
+
 static CLASSES: LazyLock<Vec<AddedClass>> = LazyLock::new(|| {
     let in_gin = IN_GIN.iter().map(|(name, input)| ("btree_gin", IndexMethod::Gin, *name, *input, true));
     let class = |((extension, method, name, input, default), at): (Line, u32)| {
@@ -169,6 +175,7 @@ static CLASSES: LazyLock<Vec<AddedClass>> = LazyLock::new(|| {
         .chain(OF_VECTOR)
         .chain(OF_CUBE)
         .chain(OF_HALFVEC)
+        .chain(OF_BITS)
         .zip(0..)
         .map(class)
         .collect()

@@ -190,7 +190,7 @@ pub static EXTENSIONS: [Extension; COUNT] = [
     Extension { granted: UUIDS, ..granted("uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)") },
     Extension {
         types: &[("vector", Oid::VECTOR), ("halfvec", Oid::HALFVEC)],
-        functions: &[vector::FUNCTIONS, vector::HALF_FUNCTIONS],
+        functions: &[vector::FUNCTIONS, vector::HALF_FUNCTIONS, vector::BIT_FUNCTIONS],
         comparisons: vector::COMPARISONS,
         aggregates: vector::AGGREGATES,
         ..granted("vector", "0.8.1", "vector data type and ivfflat and hnsw access methods")

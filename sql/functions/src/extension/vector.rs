@@ -5,7 +5,7 @@ use std::{borrow::Cow, cmp::Ordering, sync::Arc};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     ArrayValue, Datum, Oid, SqlType,
-    extended::{DenseVector, HalfVector, Vector},
+    extended::{BitString, DenseVector, HalfVector, Vector},
 };
 use vectors::kernels;
 
@@ -72,6 +72,36 @@ macro_rules! functions_of {
 
 pub(super) static FUNCTIONS: &[Function] = functions_of!(V, Vector, "vector", "vector_norm");
 pub(super) static HALF_FUNCTIONS: &[Function] = functions_of!(H, HalfVector, "halfvec", "l2_norm");
+
+pub(super) static BIT_FUNCTIONS: &[Function] = &[
+    function("binary_quantize", &[V], Oid::BIT, |_, args| one(args, |vector: &Vector| signs(vector.numbers()))),
+    function("binary_quantize", &[H], Oid::BIT, |_, args| one(args, |vector: &HalfVector| signs(vector.numbers()))),
+    operator("hamming_distance", "<~>", &[Oid::BIT, Oid::BIT], F, |_, args| {
+        two(args, |a: &BitString, b: &BitString| count_ones(a, b, |x, y| x ^ y))
+    }),
+    operator("jaccard_distance", "<%>", &[Oid::BIT, Oid::BIT], F, |_, args| {
+        two(args, |a: &BitString, b: &BitString| jaccard_distance(a, b))
+    }),
+];
+
+/// A bit for each number, which is set if that is positive.
+fn signs(numbers: &[f32]) -> SqlResult<BitString> {
+    let byte = |eight: &[f32]| eight.iter().zip((0..8).rev()).map(|(number, at)| u8::from(*number > 0.0) << at).sum();
+    BitString::new(numbers.len(), numbers.chunks(8).map(byte))
+}
+
+fn count_ones(a: &BitString, b: &BitString, combine: fn(u8, u8) -> u8) -> SqlResult<f64> {
+    if a.len() != b.len() {
+        let message = format!("different bit lengths {} and {}", a.len(), b.len());
+        return Err(SqlError::new(SqlState::DataException, message));
+    }
+    Ok(a.bytes().iter().zip(b.bytes()).map(|(x, y)| u64::from(combine(*x, *y).count_ones())).sum::<u64>() as f64)
+}
+
+/// 1 if neither has a bit set.
+fn jaccard_distance(a: &BitString, b: &BitString) -> SqlResult<f64> {
+    Ok(1.0 - count_ones(a, b, |x, y| x & y)? / count_ones(a, b, |x, y| x | y)?.max(1.0))
+}
 
 /// Leaves out the overloads for halfvec unless an argument is one, so that untyped arguments mean vector and are not ambiguous.
 pub(crate) fn prefer_vector(

@@ -2,7 +2,7 @@
 //! and these are sorted exactly.
 //!
 //! A search for more rows may find nearer ones, so nobody may read on where an earlier one has ended. One that gives up leaves the
-//! query to a scan, which is why a filter never costs rows.
+//! query to a scan, which is why a filter costs no rows unless the session has bounded the search.
 
 use access::{paths::Nearest, relation_counts::Counted};
 use ahash::AHashSet;
@@ -53,18 +53,20 @@ impl NearestRead<'_> {
     async fn of_frame(self, frame: &Frame, wanted: usize) -> Attempt<Rows> {
         let (context, reader) = (self.run.context(frame), self.run.reader()?);
         let (index, open) = self.nearest.index(&context).ok_or(Stop::TooMany)?;
-        let search = Some(self.nearest.search(index, &context)?)
-            .filter(|search| wanted <= search.depth_max())
-            .ok_or(Stop::TooMany)?;
+        let search = self.nearest.search(index, &context)?;
+        let is_bounded = search.is_bounded()?;
+        if wanted > search.depth_max() && !is_bounded {
+            return Err(Stop::TooMany);
+        }
         let counted = Counted::index(&self.leaf.table, index.id);
         counted.add(self.run.session, RelationUse::Scans, 1);
         // Under a filter, some more rows make up for the errors of the estimates. Without one, the ranking has added those.
-        let enough = wanted + wanted.div_ceil(4);
-        let (mut depth, mut count) = (wanted, usize::MAX);
+        let enough = wanted.saturating_add(wanted.div_ceil(4));
+        let (mut depth, mut count) = (wanted.min(search.depth_max()), usize::MAX);
         if !open.is_empty() {
             let (likely, least) = self.shares(frame, &open, reader.has_peers());
             depth = ((DEPTH_MARGIN * wanted as f64 / least) as usize).min(search.depth_max());
-            count = ((2.0 * wanted as f64 / likely) as usize).min(FIRST_FETCH_FACTOR * wanted);
+            count = ((2.0 * wanted as f64 / likely) as usize).min(wanted.saturating_mul(FIRST_FETCH_FACTOR));
         }
         let (mut rows, mut fetched) = (Vec::new(), AHashSet::new());
         loop {
@@ -78,7 +80,8 @@ impl NearestRead<'_> {
                 rows.extend(self.run.by_keys(self.read, self.leaf, frame, next).await?);
                 count = next_fetch(fetched.len(), rows.len(), enough, reader.has_peers());
             }
-            let ended = candidates.are_all && keys.as_slice().is_empty();
+            let is_last = candidates.are_all || (is_bounded && depth == search.depth_max() && rows.len() < wanted);
+            let ended = is_last && keys.as_slice().is_empty();
             if ended || rows.len() >= wanted {
                 let mut rows = sorted(rows, &self.read.goal.order, &context)?;
                 rows.truncate(if ended { rows.len() } else { wanted });
@@ -105,5 +108,9 @@ impl NearestRead<'_> {
 
 /// How many rows to fetch when so many of those fetched have passed. In a cluster that is to be the last round trip.
 fn next_fetch(fetched: usize, passed: usize, enough: usize, has_peers: bool) -> usize {
-    if has_peers { usize::MAX } else { (fetched * enough.saturating_sub(passed) / (passed + 1)).max(enough) }
+    if has_peers {
+        usize::MAX
+    } else {
+        (fetched.saturating_mul(enough.saturating_sub(passed)) / (passed + 1)).max(enough)
+    }
 }
