@@ -134,6 +134,8 @@ impl ClusterVersion {
 
     /// The request for a node's history of active sessions.
     pub const SESSION_HISTORY: Self = Self(4);
+    /// Histograms of replicas in the engine.
+    pub const STORED_HISTOGRAMS: Self = Self(4);
 
     /// Leases on what nodes cache, and commits that prove their locks on objects.
     pub const NODE_LEASES: Self = Self(4);

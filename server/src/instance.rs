@@ -179,7 +179,10 @@ impl Instance {
         let listed = Arc::clone(&certificates);
         engine.set_certificates(Box::new(move || listed.reports()));
         let only_owner = config.role == Role::Shards;
-        let rules = Arc::new(frontend::RuleFile::open(&directory.path().join(RULES_FILE))?);
+        let rules = Arc::new(match &config.hba_file {
+            Some(file) => frontend::RuleFile::open_required(file)?,
+            None => frontend::RuleFile::open(&directory.path().join(RULES_FILE))?,
+        });
         let guarded =
             config.auth != AuthMode::Auto || tls.is_some() || restricts_access(&engine, &rules, &volumes).await?;
         if !sql_addr.ip().to_canonical().is_loopback() && !guarded && !only_owner {
@@ -305,7 +308,7 @@ const STORED_PER_CACHED_BYTE: usize = 32;
 /// Opens the SQL engine, however long that takes: after a failure of all nodes the first one to start waits for the others.
 async fn open_engine(volumes: &Volumes, config: &Config) -> Result<Engine, InstanceError> {
     let (volume, directory) = (volumes.first(), volumes.first_directory());
-    let usual = QueryOptions::default();
+    let usual = QueryOptions::for_processors(config.processors);
     let on_disk = crate::volume::columnar_disk_bytes(config.columnar_disk_bytes, directory.space()) as usize;
     let queries = QueryOptions {
         active_queries: config.max_active_queries.map_or(usual.active_queries, usize::from),
@@ -444,9 +447,10 @@ fn shown_settings(directory: &DataDirectory, config: &Config) -> Vec<(&'static s
     let data = std::fs::canonicalize(directory.path()).unwrap_or_else(|_| directory.path().to_owned());
     let mode = std::fs::metadata(&data).ok().map(|found| found.permissions().mode() & 0o777);
     let files = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
+    let rules = config.hba_file.as_ref().map(|file| std::path::absolute(file).unwrap_or_else(|_| file.clone()));
     let mut settings = vec![
         ("data_directory", data.display().to_string()),
-        ("hba_file", data.join(RULES_FILE).display().to_string()),
+        ("hba_file", rules.unwrap_or_else(|| data.join(RULES_FILE)).display().to_string()),
         ("shared_buffers", (config.cache_bytes / (8 << 10)).to_string()),
         // Every block of the storage and every record of the log has one.
         ("data_checksums", "on".to_owned()),

@@ -185,6 +185,9 @@ fn start(flags: Flags) -> Result<(), Failure> {
     sharddb_server::raise_file_limit();
     sharddb_server::load_time_zones();
     let mut builder = tokio::runtime::Builder::new_multi_thread();
+    if std::env::var_os("TOKIO_WORKER_THREADS").is_none() {
+        builder.worker_threads(config.processors);
+    }
     let workers = builder.enable_all().thread_name("sharddb").thread_stack_size(THREAD_STACK_BYTES).build()?;
     let stop = CancellationToken::new();
     let stop_time = config.stop_grace + STOP_TIME;

@@ -16,6 +16,16 @@ pub fn raise_file_limit() {
     }
 }
 
+/// The files and sockets that the process may have open.
+pub(crate) fn file_limit() -> usize {
+    getrlimit(Resource::Nofile).current.and_then(|limit| limit.try_into().ok()).unwrap_or(usize::MAX)
+}
+
+/// The processors that the cgroup's quota and the affinity mask leave. Only the configuration asks: it may override them.
+pub(crate) fn available_processors() -> usize {
+    std::thread::available_parallelism().map_or(1, usize::from)
+}
+
 /// Lets the system end this process when its parent ends, however that happens.
 #[cfg(target_os = "linux")]
 pub fn end_with(parent: u32) -> std::io::Result<()> {

@@ -45,6 +45,17 @@ pub(crate) const PARTS: [&str; 3] = ["data", "raft", SNAPSHOTS];
 /// Smallest memtable and log segment.
 const FILE_BYTES_MIN: u64 = 1 << 20;
 
+/// Largest memtable and file of a large volume. Each byte of a memtable is replayed from the log after a crash.
+const FILE_BYTES_MAX: u64 = 256 << 20;
+/// A memtable grows beyond its usual size from where the volume has so many times as much, if the memory allows.
+const MEMTABLES_OF_VOLUME: u64 = 4096;
+/// Files grow beyond a memtable's size so that a full volume has no more than these.
+const FILES_OF_VOLUME: u64 = 8192;
+/// An engine keeps a file open for so many bytes of its cache, since an open file has a part of its index in memory.
+const CACHE_BYTES_OF_FILE: usize = 8 << 10;
+/// RocksDB cannot work with fewer.
+const OPEN_FILES_MIN: usize = 64;
+
 /// Threads for the flushes and compactions of a volume. More would only wait for its disk.
 const BACKGROUND_JOBS_MAX: i32 = 8;
 
@@ -58,6 +69,8 @@ pub(crate) struct VolumeOptions {
     columnar_bytes: usize,
     columnar_disk_bytes: Option<usize>,
     holds_version: bool,
+    histogram_bytes: usize,
+    processors: usize,
     /// With a shared volume.
     pub(crate) link: Option<EpochLink>,
 }
@@ -73,14 +86,11 @@ impl VolumeOptions {
             columnar_bytes: share(config, config.columnar_bytes),
             columnar_disk_bytes: config.columnar_disk_bytes,
             holds_version: config.hold_cluster_version,
+            histogram_bytes: share(config, config.histogram_bytes),
+            processors: config.processors,
             link: None,
         })
     }
-}
-
-/// Those that the cgroup and the affinity mask leave.
-fn processors() -> usize {
-    std::thread::available_parallelism().map_or(1, usize::from)
 }
 
 /// The bound on a volume's columns: as configured, or a tenth of its disk up to a terabyte.
@@ -94,15 +104,29 @@ fn share(config: &Config, bytes: usize) -> usize {
 
 pub(crate) fn engine_options(config: &Config, setup: &Setup) -> EngineOptions {
     let (cache_bytes, usual) = (share(config, config.cache_bytes), EngineOptions::default());
+    // Clients may take three quarters, and the log, other nodes and temporary files need some too.
+    let descriptors = share(config, crate::system::file_limit() / 8);
     EngineOptions {
         block_cache_bytes: cache_bytes - cache_bytes / 4,
         newest_bytes: cache_bytes / 4,
-        memtable_bytes: share(config, config.memtable_bytes).clamp(FILE_BYTES_MIN as usize, usual.memtable_bytes),
-        background_jobs: (share(config, processors() / 2) as i32).clamp(usual.background_jobs, BACKGROUND_JOBS_MAX),
+        memtable_bytes: share(config, config.memtable_bytes).clamp(FILE_BYTES_MIN as usize, FILE_BYTES_MAX as usize),
+        open_files: (cache_bytes / CACHE_BYTES_OF_FILE).max(usual.open_files).min(descriptors).max(OPEN_FILES_MIN),
+        background_jobs: (share(config, config.processors / 2) as i32)
+            .clamp(usual.background_jobs, BACKGROUND_JOBS_MAX),
         tuning: config.storage.tuning,
         encryption: setup.encryption.clone(),
         ..usual
     }
+}
+
+/// Fits the sizes that the memory allows to a disk of so many bytes, or of an unknown size.
+fn fit_to_disk(engine: &mut EngineOptions, disk_bytes: Option<u64>) {
+    let usual = EngineOptions::default().memtable_bytes as u64;
+    // On a small disk, flushes and compactions must still fit into the reserve.
+    let suitable =
+        disk_bytes.map_or(usual, |bytes| (bytes / 64).clamp(FILE_BYTES_MIN, usual).max(bytes / MEMTABLES_OF_VOLUME));
+    engine.memtable_bytes = (engine.memtable_bytes as u64).min(suitable) as usize;
+    engine.file_bytes_min = disk_bytes.map_or(0, |bytes| (bytes / FILES_OF_VOLUME).min(FILE_BYTES_MAX)) as usize;
 }
 
 /// Why a volume did not start.
@@ -193,8 +217,8 @@ impl Opened {
         let extent = extent.transpose()?.map(Arc::new);
         let [data, raft, _] =
             make_parts(&membership.directory).map_err(|source| io("create the data directory", source))?;
-        // On a small disk, flushes, compactions and the log's last segment must still fit into the reserve.
-        options.engine.memtable_bytes = space.share(64, FILE_BYTES_MIN..=options.engine.memtable_bytes as u64) as usize;
+        fit_to_disk(&mut options.engine, space.total());
+        // On a small disk, the log's last segment must still fit into the reserve.
         options.log.segment_bytes = space.share(32, FILE_BYTES_MIN..=options.log.segment_bytes);
         options.engine.space = Some(Arc::clone(&space));
         let engine = options.kind.open(&data, &options.engine)?;
@@ -241,7 +265,8 @@ impl Opened {
                     (disk.directory.join(COLUMNS), columnar_disk_bytes(options.columnar_disk_bytes, space));
                 node.set_columnar_disk(ColumnarDisk { directory, bytes_max, space: Some(Arc::clone(space)) });
             }
-            node.set_processors(processors());
+            node.set_processors(options.processors);
+            node.set_histogram_memory(options.histogram_bytes);
             node.set_fragment_memory(options.fragment_memory);
             ways(node, Some(&served.peers))
         });
@@ -449,4 +474,21 @@ fn ways(node: &Node, peers: Option<&Peers>) -> Ways {
     };
     node.set_exchange(&ways.fragments);
     ways
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn memtables_and_files_follow_the_disk_within_the_memory() {
+        let megabytes = |memtable_mb: usize, disk_gb: Option<u64>| {
+            let mut engine = EngineOptions { memtable_bytes: memtable_mb << 20, ..EngineOptions::default() };
+            fit_to_disk(&mut engine, disk_gb.map(|gb| gb << 30));
+            (engine.memtable_bytes >> 20, engine.file_bytes() >> 20)
+        };
+        let disks = [None, Some(1), Some(100), Some(512), Some(4096)];
+        assert_eq!(disks.map(|disk| megabytes(256, disk)), [(64, 64), (16, 16), (64, 64), (128, 128), (256, 256)]);
+        assert_eq!(disks.map(|disk| megabytes(16, disk)), [(16, 16), (16, 16), (16, 16), (16, 64), (16, 256)]);
+    }
 }

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::{
     apply::Shared,
-    histogram::{BUCKET_BYTES, Histogram, Purpose, Run, Scan},
+    histogram::{Histogram, Purpose, Run, Scan},
     mvcc,
     replica::{Failure, Replica, read_failure},
     uncancellable::Uncancellable,
@@ -81,7 +81,7 @@ async fn scan(
     purpose: Purpose,
     safe: Timestamp,
 ) -> Result<bool, Failure> {
-    let runs = planned.runs.len();
+    let (runs, bucket_bytes) = (planned.runs.len(), shared.histogram.bucket_bytes());
     let threads = if purpose == Purpose::Collect { (runs / THREAD_RUNS_MIN).clamp(1, VACUUM_THREADS) } else { 1 };
     let scan_part = |part: usize| {
         let (planned, shared) = (Arc::clone(&planned), Arc::clone(&shared));
@@ -90,7 +90,7 @@ async fn scan(
                 let gaps = matches!(purpose, Purpose::Collect | Purpose::CollectPaced(_)).then(|| {
                     mvcc::GapFinder::new(Arc::clone(&shared.empty_spans), run.span.clone(), mvcc::Direction::Forward)
                 });
-                mvcc::collect(shared.engine.as_ref(), &run.span, safe, BUCKET_BYTES, gaps).map(|found| found.tallies)
+                mvcc::collect(shared.engine.as_ref(), &run.span, safe, bucket_bytes, gaps).map(|found| found.tallies)
             };
             let own = &planned.runs[part * runs / threads..(part + 1) * runs / threads];
             let found: storage::Result<Vec<_>> = own.iter().map(tally).collect();

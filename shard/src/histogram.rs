@@ -1,4 +1,4 @@
-//! How a replica's versions are distributed over its keys: buckets of about [`BUCKET_BYTES`], kept in memory.
+//! How a replica's versions are distributed over its keys: buckets of [`BUCKET_BYTES`], or larger ones if their [`budget`] needs it.
 //!
 //! Writes add to their buckets, and a scan counts a bucket anew. That gives a shard's size and its split keys without reading it,
 //! and lets garbage collection, and a search for changes, visit only the buckets that were written.
@@ -9,6 +9,9 @@
 //! * Until then, a search for changes looks at the write itself. A reader that has seen an intent go must find its version.
 //! * One scan at a time is under way.
 
+mod budget;
+mod stored;
+
 use std::{collections::BTreeSet, ops::Range, sync::Arc};
 
 use bytes::Bytes;
@@ -16,6 +19,7 @@ use parking_lot::Mutex;
 use proto::Timestamp;
 use storage::{Batch, Cf, Operation, Span};
 
+pub(crate) use self::{budget::HistogramBudget, stored::StoredHistogram};
 use crate::{
     journal_tails::JournalTails,
     mvcc::{Tally, split_version},
@@ -60,6 +64,12 @@ pub(crate) struct Buckets {
     /// Sums over the list.
     size: Size,
     guesses: usize,
+    unverified: usize,
+    memory_bytes: usize,
+    /// New buckets are larger than [`BUCKET_BYTES`] by so many doublings.
+    doublings: u32,
+    /// Grows with every change other than by a write.
+    revision: u64,
     /// Bytes written since the last sample. It carries over between batches, so that every byte is as likely to be sampled.
     unsampled: u64,
     /// Changes with the span, which voids a scan under way.
@@ -70,7 +80,7 @@ pub(crate) struct Buckets {
     paused: u64,
     /// The batch that the engine may have already, and that is not noted yet. Apply writes one at a time.
     writing: Option<Arc<Batch>>,
-    /// Begun by the first entry of a journal while no bucket is a guess, and dropped whenever versions come other than by `note`.
+    /// Begun by the first entry of a journal while every bucket's `newest` is known, and dropped whenever versions come other than by `note`.
     tails: Option<JournalTails>,
 }
 
@@ -82,32 +92,53 @@ struct Bucket {
     rows: u64,
     /// Those of the bytes that were written since.
     uncounted: u64,
-    /// No version is newer, unless it is a guess.
+    /// No version is newer, unless it is a guess or unverified.
     newest: Timestamp,
     /// Its numbers are an estimate.
     is_guess: bool,
+    /// It was stored some writes ago, so its numbers are close but it may hold any version. Garbage collection reads it in its turn.
+    is_unverified: bool,
     /// As of the last scan.
     versions: u64,
     /// About how many versions are garbage, now or at a later safe point: what the last scan has left, and one for each write since.
     dead: u64,
     /// None of them is garbage at an earlier safe point.
     dead_from: Timestamp,
-    /// A key for each [`BUCKET_BYTES`] that batches have written since the last scan.
+    /// A key for each bucket's worth of bytes that batches have written since the last scan.
     samples: Vec<Bytes>,
 }
 
 impl Bucket {
     fn is_dirty(&self) -> bool {
-        self.is_guess || self.dead > 0
+        self.is_guess || self.is_unverified || self.dead > 0
+    }
+
+    fn memory_bytes(&self) -> usize {
+        size_of::<Self>() + self.start.len() + self.samples.iter().map(|sample| sample_bytes(sample)).sum::<usize>()
+    }
+
+    /// Takes in its right neighbour.
+    fn absorb(&mut self, right: &mut Self) {
+        let may_be_dead = |bucket: &Self| bucket.is_dirty().then_some(bucket.dead_from);
+        self.dead_from = may_be_dead(self).into_iter().chain(may_be_dead(right)).min().unwrap_or_default();
+        self.newest = self.newest.max(right.newest);
+        self.is_guess |= right.is_guess;
+        self.is_unverified |= right.is_unverified;
+        self.bytes += right.bytes;
+        self.rows += right.rows;
+        self.uncounted += right.uncounted;
+        self.versions += right.versions;
+        self.dead += right.dead;
+        self.samples.append(&mut right.samples);
     }
 
     /// Whether many samples stand for nearly all of its bytes.
-    fn is_well_sampled(&self) -> bool {
-        self.samples.len() >= SAMPLES_MIN && self.is_covered_by_samples()
+    fn is_well_sampled(&self, bucket_bytes: u64) -> bool {
+        self.samples.len() >= SAMPLES_MIN && self.is_covered_by_samples(bucket_bytes)
     }
 
-    fn is_covered_by_samples(&self) -> bool {
-        !self.is_guess && self.samples.len() as u64 * BUCKET_BYTES >= self.bytes / 8 * 7
+    fn is_covered_by_samples(&self, bucket_bytes: u64) -> bool {
+        !self.is_guess && self.samples.len() as u64 * bucket_bytes >= self.bytes / 8 * 7
     }
 
     /// Equal parts that start at its samples.
@@ -136,6 +167,10 @@ impl Bucket {
     fn is_worth_collecting(&self) -> bool {
         self.is_guess || self.dead * DEAD_SHARE > self.versions
     }
+}
+
+fn sample_bytes(sample: &[u8]) -> usize {
+    size_of::<Bytes>() + sample.len()
 }
 
 impl From<Tally> for Bucket {
@@ -208,7 +243,22 @@ impl Buckets {
         let sum = |of: fn(&Bucket) -> u64| self.list.iter().map(of).sum();
         self.size = Size { bytes: sum(|bucket| bucket.bytes), rows: sum(|bucket| bucket.rows) };
         self.guesses = self.list.iter().filter(|bucket| bucket.is_guess).count();
+        self.unverified = self.list.iter().filter(|bucket| bucket.is_unverified).count();
+        self.memory_bytes = self.list.iter().map(Bucket::memory_bytes).sum();
         self
+    }
+
+    fn bucket_bytes(&self) -> u64 {
+        BUCKET_BYTES << self.doublings
+    }
+
+    /// Has the unverified ones of some buckets counted soon, because somebody needs to know what is new in them.
+    fn verify_soon(&mut self, positions: Range<usize>) {
+        for bucket in self.list[positions].iter_mut().filter(|bucket| bucket.is_unverified) {
+            self.guesses += usize::from(!bucket.is_guess);
+            self.unverified -= 1;
+            (bucket.is_guess, bucket.is_unverified) = (true, false);
+        }
     }
 
     fn position(&self, key: &[u8]) -> usize {
@@ -226,13 +276,16 @@ impl Buckets {
         waiting.sort_by_key(|at| self.list[*at].newest);
         waiting
             .into_iter()
-            .take((self.list.len() / ROUNDS_PER_PASS).max((CHEAP_BYTES / BUCKET_BYTES) as usize))
+            .take((self.list.len() / ROUNDS_PER_PASS).max(CHEAP_BYTES.div_ceil(self.bucket_bytes()) as usize))
             .collect()
     }
 
     fn note<'k>(&mut self, versions: impl Iterator<Item = (&'k [u8], Timestamp, usize)>) {
         let mut position = 0;
         for (key, ts, bytes) in versions {
+            if self.unverified > 0 && proto::is_journal(key) {
+                self.verify_soon(0..self.list.len());
+            }
             if proto::is_journal(key) && (self.tails.is_some() || self.guesses == 0) {
                 let newest = || self.list.iter().map(|bucket| bucket.newest).max().unwrap_or_default();
                 self.tails.get_or_insert_with(|| JournalTails::after(newest())).note(key, ts);
@@ -255,10 +308,11 @@ impl Buckets {
     fn sample(&mut self, batch: &Batch) {
         for (version, _, bytes) in versions_of(batch) {
             self.unsampled += bytes as u64;
-            if self.unsampled >= BUCKET_BYTES {
-                self.unsampled %= BUCKET_BYTES;
+            if self.unsampled >= self.bucket_bytes() {
+                self.unsampled %= self.bucket_bytes();
                 let (key, position) = (&version[..version.len() - Cf::VERSION_SUFFIX], self.position(version));
                 self.list[position].samples.push(Bytes::copy_from_slice(key));
+                self.memory_bytes += sample_bytes(key);
             }
         }
     }
@@ -299,7 +353,7 @@ impl Buckets {
 
     fn divide_sampled(&mut self) {
         for bucket in std::mem::take(&mut self.list) {
-            if bucket.samples.len() >= DIVIDING_SAMPLES_MIN && bucket.is_covered_by_samples() {
+            if bucket.samples.len() >= DIVIDING_SAMPLES_MIN && bucket.is_covered_by_samples(self.bucket_bytes()) {
                 self.list.extend(bucket.divided());
             } else {
                 self.list.push(bucket);
@@ -328,12 +382,12 @@ impl Buckets {
 
     /// Makes a bucket start at a key inside the span; answers its position.
     fn cut(&mut self, key: &[u8]) -> usize {
-        let position = self.position(key);
+        let (position, bucket_bytes) = (self.position(key), self.bucket_bytes());
         let bucket = &mut self.list[position];
         if bucket.start[..] >= *key {
             return position;
         }
-        if bucket.is_well_sampled() {
+        if bucket.is_well_sampled(bucket_bytes) {
             let (before, after) = bucket.samples.iter().cloned().partition(|sample| sample[..] < *key);
             let parts = [bucket.part(bucket.start.clone(), before), bucket.part(Bytes::copy_from_slice(key), after)];
             self.list.splice(position..=position, parts);
@@ -360,14 +414,14 @@ fn versions_of(batch: &Batch) -> impl Iterator<Item = (&[u8], Timestamp, usize)>
 impl Histogram {
     /// Replaces everything.
     pub(crate) fn reset(&self, buckets: Buckets) {
-        self.rearrange(|known| *known = buckets);
+        self.rearrange(|known| *known = Buckets { doublings: known.doublings, ..buckets });
     }
 
     fn rearrange<T>(&self, change: impl FnOnce(&mut Buckets) -> T) -> T {
         let mut buckets = self.0.lock();
-        let generation = buckets.generation + 1;
+        let (generation, revision) = (buckets.generation + 1, buckets.revision + 1);
         let outcome = change(&mut buckets);
-        *buckets = Buckets { generation, tails: None, ..std::mem::take(&mut *buckets).summed() };
+        *buckets = Buckets { generation, revision, tails: None, ..std::mem::take(&mut *buckets).summed() };
         outcome
     }
 
@@ -428,6 +482,40 @@ impl Histogram {
         self.0.lock().size
     }
 
+    /// The bytes at which a scan is to begin a new bucket.
+    pub(crate) fn bucket_bytes(&self) -> u64 {
+        self.0.lock().bucket_bytes()
+    }
+
+    fn set_bucket_bytes(&self, bytes: u64) {
+        self.0.lock().doublings = (bytes / BUCKET_BYTES).ilog2();
+    }
+
+    fn memory_bytes(&self) -> usize {
+        self.0.lock().memory_bytes
+    }
+
+    /// Merges buckets up to a size, and keeps a sample for as many bytes.
+    fn coarsen(&self, bucket_bytes: u64) {
+        self.rearrange(|buckets| {
+            buckets.list.dedup_by(|right, left| {
+                let fits = left.bytes + right.bytes / 2 <= bucket_bytes;
+                if fits {
+                    left.absorb(right);
+                }
+                fits
+            });
+            buckets.list.shrink_to_fit();
+            for bucket in buckets.list.iter_mut().filter(|bucket| !bucket.samples.is_empty()) {
+                let (had, kept) = (bucket.samples.len(), bucket.bytes.div_ceil(bucket_bytes) as usize);
+                if kept < had {
+                    bucket.samples.sort();
+                    bucket.samples = (0..kept).map(|at| bucket.samples[at * had / kept].clone()).collect();
+                }
+            }
+        });
+    }
+
     /// Whether a scan to count is due: the size is a guess, or writes have paused since the last call and it is worth it.
     pub(crate) fn wants_count(&self) -> bool {
         let mut buckets = self.0.lock();
@@ -446,9 +534,9 @@ impl Histogram {
 
     /// Ascending keys from the first on, each with the bytes up to the next.
     pub(crate) fn sizes(&self) -> Vec<(Bytes, u64)> {
-        let mut sizes = Vec::new();
+        let (mut sizes, bucket_bytes) = (Vec::new(), self.bucket_bytes());
         for bucket in &self.0.lock().list {
-            let samples = if bucket.is_well_sampled() { &bucket.samples[..] } else { &[] };
+            let samples = if bucket.is_well_sampled(bucket_bytes) { &bucket.samples[..] } else { &[] };
             let bytes = bucket.bytes / (1 + samples.len() as u64);
             sizes.extend(std::iter::once(&bucket.start).chain(samples).map(|key| (key.clone(), bytes)));
         }
@@ -464,8 +552,13 @@ impl Histogram {
 
     /// The parts of a span that may have versions after a timestamp.
     pub(crate) fn written_after(&self, span: &Span, since: Timestamp) -> Vec<Span> {
-        let buckets = self.0.lock();
+        let mut buckets = self.0.lock();
         let Some(span) = &buckets.tail_of(span, since) else { return Vec::new() };
+        if buckets.unverified > 0 {
+            let first = buckets.position(&span.start);
+            let behind = buckets.list.partition_point(|bucket| span.end.is_empty() || bucket.start[..] < span.end[..]);
+            buckets.verify_soon(first..behind.max(first));
+        }
         let onward = buckets.list.iter().enumerate().skip(buckets.position(&span.start));
         let inside = onward.take_while(|(_, bucket)| span.end.is_empty() || bucket.start[..] < span.end[..]);
         let mut parts: Vec<Span> = Vec::new();
@@ -490,12 +583,13 @@ impl Histogram {
             buckets.divide_sampled();
         }
         let due = if matches!(purpose, Purpose::CollectPaced(_)) { buckets.due() } else { BTreeSet::new() };
+        let size = buckets.bucket_bytes();
         let is_wanted = |(position, bucket): &(usize, &Bucket)| match purpose {
             Purpose::Collect => bucket.is_dirty(),
             Purpose::CollectPaced(safe) if !bucket.is_guess && bucket.dead_from > safe => false,
             Purpose::CollectPaced(_) => bucket.is_worth_collecting() || due.contains(position),
             Purpose::Count => bucket.is_guess || bucket.uncounted > 0,
-            Purpose::Refine => bucket.is_guess || (bucket.uncounted > 2 * BUCKET_BYTES && !bucket.is_well_sampled()),
+            Purpose::Refine => bucket.is_guess || (bucket.uncounted > 2 * size && !bucket.is_well_sampled(size)),
         };
         buckets.scan_of(is_wanted)
     }
@@ -536,7 +630,8 @@ impl Histogram {
         }
         list.extend_from_slice(&buckets.list[next..]);
         list.dedup_by(|bucket, _| bucket.bytes == 0 && !bucket.is_dirty());
-        *buckets = Buckets { list, ..std::mem::take(&mut *buckets) }.summed();
+        let revision = buckets.revision + u64::from(!scan.runs.is_empty());
+        *buckets = Buckets { list, revision, ..std::mem::take(&mut *buckets) }.summed();
         buckets.list.iter().any(Bucket::is_dirty)
     }
 }

@@ -14,7 +14,7 @@ use std::{
 use bytes::Bytes;
 use prost::Message;
 use proto::{
-    ShardId, Timestamp, TxnId,
+    ClusterVersion, ShardId, Timestamp, TxnId,
     kv::{self, command, response, txn_status},
 };
 use storage::Cf;
@@ -23,9 +23,9 @@ use tokio::time::Instant;
 use crate::{
     apply::is_swept,
     bucket_scan::{PacedCollection, scan_buckets},
-    histogram::Purpose,
+    histogram::{Purpose, StoredHistogram},
     local,
-    node::Inner,
+    node::{Inner, Node},
     replica::{Failure, Replica, read_failure},
 };
 
@@ -38,6 +38,8 @@ const SWEEP_KEYS_MAX: usize = 1024;
 const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 /// Time between looks for shards whose size is to be counted.
 const COUNT_INTERVAL: Duration = Duration::from_secs(1);
+/// Time between looks for histograms that are to be stored.
+const STORE_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Records of one kind that one round of garbage collection takes; the next takes the next. A command stays small.
 const RECORDS_MAX: usize = 4096;
@@ -164,6 +166,52 @@ pub(crate) async fn count(node: Weak<Inner>) {
                 tracing::debug!(shard = %replica.shared.shard, ?failure, "could not count a shard's size");
             }
         }
+    }
+}
+
+/// Keeps the histograms within their budget, and stores those that are due.
+pub(crate) async fn keep_histograms(node: Weak<Inner>) {
+    let mut stored = Instant::now();
+    loop {
+        tokio::time::sleep(COUNT_INTERVAL).await;
+        let Some(inner) = node.upgrade() else { return };
+        let (replicas, environment) = (inner.replicas(), &inner.environment);
+        let histograms: Vec<_> = replicas.iter().map(|replica| &replica.shared.histogram).collect();
+        environment.histogram_budget.enforce(&histograms);
+        // A node that has no other shards to ask has not started yet, or has stopped.
+        if stored.elapsed() >= STORE_INTERVAL && environment.other_shards().is_some() {
+            store_histograms(&inner, false);
+            stored = Instant::now();
+        }
+    }
+}
+
+fn store_histograms(node: &Inner, is_last: bool) {
+    if node.environment.oracle.cluster_version() < ClusterVersion::STORED_HISTOGRAMS {
+        return;
+    }
+    let store = || -> storage::Result<()> {
+        let mut has_written = false;
+        for replica in node.replicas() {
+            has_written |= StoredHistogram::look(&replica.shared, is_last)?;
+        }
+        // Nothing else may flush an idle engine.
+        if has_written { node.environment.engine.flush() } else { Ok(()) }
+    };
+    if let Err(error) = storage::blocking(store) {
+        tracing::warn!(%error, "could not store the histograms of shards, so the next start counts them again");
+    }
+}
+
+impl Node {
+    /// Sets the memory that the histograms of its replicas share.
+    pub fn set_histogram_memory(&self, bytes: usize) {
+        self.inner.environment.histogram_budget.set(bytes);
+    }
+
+    /// Stores the histograms for the next start, once the Raft groups have stopped.
+    pub fn close_histograms(&self) {
+        store_histograms(&self.inner, true);
     }
 }
 

@@ -3,6 +3,7 @@
 //! ```text
 //! 's' shard u64 BE 'c' start      record of a columnar segment; of this replica alone
 //! 's' shard u64 BE 'd'            the shard's range (`kv::Range`)
+//! 's' shard u64 BE 'h'            its histogram; of this replica alone
 //! 's' shard u64 BE 'p'            the position its state machine is at
 //! 's' shard u64 BE 'x'            tombstone of a removed replica, until its log is gone
 //! 's' shard u64 BE 'r'            milliseconds up to which its aborted transactions' records were swept (u64 BE)
@@ -35,6 +36,10 @@ pub(crate) fn segments(shard: ShardId) -> Span {
 
 pub(crate) fn descriptor(shard: ShardId) -> Vec<u8> {
     shard_key(b's', shard, b"d")
+}
+
+pub(crate) fn histogram(shard: ShardId) -> Vec<u8> {
+    shard_key(b's', shard, b"h")
 }
 
 pub(crate) fn position(shard: ShardId) -> Vec<u8> {

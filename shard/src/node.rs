@@ -120,6 +120,7 @@ pub struct Environment {
     pub(crate) fragment_memory: parking_lot::Mutex<Option<Arc<crate::fragment::FragmentMemory>>>,
     pub(crate) columnar_memory: Arc<crate::columnar::ColumnarMemory>,
     pub(crate) column_files: Arc<crate::columnar::ColumnFiles>,
+    pub(crate) histogram_budget: crate::histogram::HistogramBudget,
     pub(crate) range_cache_bytes: Arc<std::sync::atomic::AtomicUsize>,
     /// Whose blocking threads run fragments, if not the caller's.
     pub(crate) fragment_threads: OnceLock<tokio::runtime::Handle>,
@@ -222,6 +223,7 @@ impl Environment {
             follower_reads: AtomicU64::default(),
             fragment_memory: parking_lot::Mutex::default(),
             columnar_memory: Arc::default(),
+            histogram_budget: Default::default(),
             range_cache_bytes: Arc::default(),
             fragment_threads: OnceLock::new(),
             exchange: OnceLock::new(),
@@ -335,6 +337,7 @@ impl Node {
         tokio::spawn(follow_range_changes(Arc::downgrade(&node.inner)));
         tokio::spawn(crate::cold_reads::age(Arc::downgrade(&node.inner.environment)));
         tokio::spawn(housekeeping::count(Arc::downgrade(&node.inner)));
+        tokio::spawn(housekeeping::keep_histograms(Arc::downgrade(&node.inner)));
         Ok(node)
     }
 

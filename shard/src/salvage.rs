@@ -142,6 +142,7 @@ impl Salvage {
     fn put_new(&self, batch: &mut Batch, range: &kv::Range, source: &kv::Range) -> Result<(), OpenError> {
         let (shard, source) = (ShardId(range.shard), Shared::load(source.clone(), &self.environment, Arc::default())?);
         batch.delete_range(Cf::Local, local::segments(shard));
+        batch.delete(Cf::Local, local::histogram(shard));
         batch.put(Cf::Local, local::descriptor(shard), range.encode_to_vec());
         batch.put(Cf::Local, local::position(shard), raft::sole_voter_bootstrap(self.environment.raft.node()));
         batch.put(Cf::Local, local::swept(shard), source.swept_ms.load(Ordering::SeqCst).to_be_bytes());

@@ -10,7 +10,7 @@ use storage::{Cf, Engine, Span};
 
 use crate::{
     bucket_scan::scan_buckets,
-    histogram::{BUCKET_BYTES, Purpose},
+    histogram::Purpose,
     mvcc,
     replica::{Failure, Replica, read_failure},
     traffic::Verdict,
@@ -47,7 +47,7 @@ impl Replica {
     async fn quantiles(&self, max_bytes: u64) -> Result<Vec<Bytes>, Failure> {
         scan_buckets(self, Purpose::Refine, Timestamp::ZERO).await?;
         let total = self.shared.histogram.size().bytes;
-        let sizes = if total < BUCKETS_MIN * BUCKET_BYTES {
+        let sizes = if total < BUCKETS_MIN * self.shared.histogram.bucket_bytes() {
             let step = (total / (4 * PARTS_MAX)).max(1);
             let found =
                 storage::blocking(|| mvcc::collect(self.engine(), &self.shared.span(), Timestamp::ZERO, step, None));

@@ -1,3 +1,4 @@
+import resource
 from pathlib import Path
 
 import pytest
@@ -24,6 +25,19 @@ def test_settings_reach_the_engine_and_may_change_at_any_start():
             options = max(engine.glob("OPTIONS-*")).read_text().split()
             assert options.count(f"compaction_style={compaction}") == options.count(f"compression={compression}") == 3
             assert ("rate_limiter: 0x" in (engine / "LOG").read_text()) == ("rate" in flags)
+
+
+def test_open_files_and_threads_follow_what_the_node_has() -> None:
+    with cluster(1, cache_mb=None) as (node,):
+        usual = node.arguments
+        high = min(16000, resource.getrlimit(resource.RLIMIT_NOFILE)[1])
+        starts = [(1000, "--memory 1GB --processors 1", 125, 2), (high, "--memory 256MB --processors 12", min(1638, high // 8), 6)]
+        for limit, flags, files, jobs in starts:
+            node.stop()
+            node.arguments = ["prlimit", f"--nofile={limit}", *usual, *flags.split()]
+            node.start()
+            options = max((node.folder / "data").glob("OPTIONS-*")).read_text().split()
+            assert {f"max_open_files={files}", f"max_background_jobs={jobs}"} <= set(options)
 
 
 def test_each_volume_keeps_its_engine(tmp_path):

@@ -386,6 +386,10 @@ impl ddl::Env for Engine {
         self.inner.query_bytes
     }
 
+    fn processors(&self) -> usize {
+        self.queries().processors()
+    }
+
     fn histograms(&self) -> &dyn access::rows::Histograms {
         &**self.queries()
     }

@@ -274,6 +274,7 @@ impl Layers {
         };
         if is_sound {
             self.node.close_columns();
+            self.node.close_histograms();
         }
     }
 

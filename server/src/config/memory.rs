@@ -33,14 +33,16 @@ impl Memory {
         });
         let mut bytes = machine.map_or(SMALL_MACHINE_BYTES, |all| (all / 2).max(all.min(SMALL_MACHINE_BYTES)));
         for line in read(Path::new("/proc/self/cgroup")).unwrap_or_default().lines() {
-            let (mount, file, group) = match line.splitn(3, ':').collect::<Vec<_>>()[..] {
-                [_, "", group] => ("/sys/fs/cgroup", "memory.max", group),
-                [_, "memory", group] => ("/sys/fs/cgroup/memory", "memory.limit_in_bytes", group),
+            let (mount, files, group): (_, &[&str], _) = match line.splitn(3, ':').collect::<Vec<_>>()[..] {
+                // Above memory.high the kernel throttles the process.
+                [_, "", group] => ("/sys/fs/cgroup", &["memory.max", "memory.high"], group),
+                [_, "memory", group] => ("/sys/fs/cgroup/memory", &["memory.limit_in_bytes"], group),
                 _ => continue,
             };
             // Every ancestor's limit holds too, and a container may see its own group as the root.
             let groups = Path::new(group.trim_start_matches('/')).ancestors();
-            let limits = groups.filter_map(|group| read(&Path::new(mount).join(group).join(file))?.trim().parse().ok());
+            let paths = groups.flat_map(|group| files.iter().map(move |file| Path::new(mount).join(group).join(file)));
+            let limits = paths.filter_map(|path| read(&path)?.trim().parse().ok());
             bytes = limits.fold(bytes, usize::min);
         }
         Self(bytes.max(BYTES_MIN))
@@ -60,6 +62,10 @@ impl Memory {
 
     pub(super) fn query_bytes(self) -> usize {
         self.counted() / 4
+    }
+
+    pub(super) fn histogram_bytes(self) -> usize {
+        self.counted() / 64
     }
 
     /// An engine usually has two or three times as much, and six times at most.
@@ -110,6 +116,8 @@ mod tests {
         let (own, parent) =
             (("/sys/fs/cgroup/a/b/memory.max", "max\n"), ("/sys/fs/cgroup/a/memory.max", "1073741824\n"));
         assert_eq!(megabytes(&[machine, ("/proc/self/cgroup", "0::/a/b\n"), own, parent]), 1024);
+        let high = ("/sys/fs/cgroup/a/b/memory.high", "805306368\n");
+        assert_eq!(megabytes(&[machine, ("/proc/self/cgroup", "0::/a/b\n"), own, parent, high]), 768);
         let root = ("/sys/fs/cgroup/memory/memory.limit_in_bytes", "536870912\n");
         assert_eq!(megabytes(&[machine, ("/proc/self/cgroup", "5:cpu:/\n4:memory:/container/1\n"), root]), 512);
     }

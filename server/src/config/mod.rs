@@ -23,6 +23,9 @@ use crate::monitoring::{LogFormat, LogOptions, TraceOptions};
 /// Data directories of one node. Each has connections to every volume of the cluster.
 const VOLUMES_MAX: usize = 32;
 
+/// Several pools have a thread for each, so a mistake must not start millions.
+const PROCESSORS_MAX: usize = 1024;
+
 /// Settings as given on the command line and in the environment.
 #[derive(Args, Clone, Debug, Default)]
 pub struct Flags {
@@ -92,6 +95,9 @@ struct Settings {
     /// How clients prove who they are [default: auto]
     #[arg(long, env = "SHARDDB_AUTH", value_name = "MODE")]
     auth: Option<Auth>,
+    /// File with access rules in the format of pg_hba.conf, which must exist; read again on SIGHUP [default: pg_hba.conf in the data directory, if there is one]
+    #[arg(long, env = "SHARDDB_HBA_FILE", value_name = "FILE")]
+    hba_file: Option<PathBuf>,
     /// Certificate chain in PEM format, to offer TLS to clients
     #[arg(long, env = "SHARDDB_TLS_CERT", value_name = "FILE")]
     tls_cert: Option<PathBuf>,
@@ -107,6 +113,9 @@ struct Settings {
     /// Queries that scan, join or sort at once; further ones wait their turn [default: 8 for each processor]
     #[arg(long, env = "SHARDDB_MAX_ACTIVE_QUERIES", value_name = "N")]
     max_active_queries: Option<NonZeroUsize>,
+    /// Processors of the node, from which its threads and the parts of a query follow [default: the machine's, within the cgroup's limit]
+    #[arg(long, env = "SHARDDB_PROCESSORS", value_name = "N")]
+    processors: Option<usize>,
     /// Memory of the node, as in 4GB, from which all its budgets follow [default: half of a large machine's, within the cgroup's limit]
     #[arg(long, env = "SHARDDB_MEMORY", value_name = "SIZE")]
     memory: Option<Memory>,
@@ -256,6 +265,8 @@ pub struct Config {
     pub storage: StorageConfig,
     /// How clients prove who they are.
     pub auth: AuthMode,
+    /// The node's access rules, if they are not in the data directory.
+    pub hba_file: Option<PathBuf>,
     /// Certificate and key.
     pub tls: Option<(PathBuf, PathBuf)>,
     /// Authorities that sign the certificates of clients.
@@ -264,6 +275,10 @@ pub struct Config {
     pub max_connections: usize,
     /// Queries at once, if not as many as suit the machine.
     pub max_active_queries: Option<NonZeroUsize>,
+    /// The processors that all layers plan for.
+    pub processors: usize,
+    /// Bytes of the histograms of all replicas.
+    pub histogram_bytes: usize,
     /// Bytes of cached data: blocks, and rows read lately.
     pub cache_bytes: usize,
     /// Bytes of one memtable of each volume together, at most.
@@ -345,11 +360,13 @@ impl Settings {
             compaction_rate_mb: self.compaction_rate_mb.or(lower.compaction_rate_mb),
             compression: self.compression.or(lower.compression),
             auth: self.auth.or(lower.auth),
+            hba_file: self.hba_file.or(lower.hba_file),
             tls_cert: self.tls_cert.or(lower.tls_cert),
             tls_key: self.tls_key.or(lower.tls_key),
             tls_client_ca: self.tls_client_ca.or(lower.tls_client_ca),
             max_connections: self.max_connections.or(lower.max_connections),
             max_active_queries: self.max_active_queries.or(lower.max_active_queries),
+            processors: self.processors.or(lower.processors),
             memory: self.memory.or(lower.memory),
             cache_mb: self.cache_mb.or(lower.cache_mb),
             query_mb: self.query_mb.or(lower.query_mb),
@@ -383,18 +400,12 @@ impl Settings {
         if max_connections == 0 {
             return Err(ConfigError::Invalid("max-connections must be at least 1"));
         }
-        let mut data = self.data.unwrap_or_else(|| vec!["sharddb-data".into()]);
-        if !(1..=VOLUMES_MAX).contains(&data.len()) {
-            return Err(ConfigError::Invalid("data must name from 1 to 32 directories"));
-        }
-        if (1..data.len()).any(|at| data[..at].contains(&data[at])) {
-            return Err(ConfigError::Invalid("data names a directory twice"));
-        }
-        if self.role == Some(Role::Gateway) && data.len() > 1 {
-            return Err(ConfigError::Invalid("a gateway has one data directory"));
-        }
+        let mut data = data_directories(self.data, self.role)?;
         if self.role == Some(Role::Shards) && self.kv_addr.is_some() {
             return Err(ConfigError::Invalid("a node with the role shards serves no clients, so it takes no kv-addr"));
+        }
+        if self.processors.is_some_and(|count| !(1..=PROCESSORS_MAX).contains(&count)) {
+            return Err(ConfigError::Invalid("processors must be from 1 to 1024"));
         }
         let memory = self.memory.unwrap_or_else(Memory::detect);
         Ok(Config {
@@ -414,6 +425,7 @@ impl Settings {
             kv_addr: self.kv_addr,
             storage,
             auth: self.auth.map_or(AuthMode::Auto, AuthMode::from),
+            hba_file: self.hba_file,
             tls,
             tls_client_ca: self.tls_client_ca,
             max_connections,
@@ -423,6 +435,8 @@ impl Settings {
             cache_bytes: self.cache_mb.map_or(memory.cache_bytes(), from_megabytes),
             columnar_disk_bytes: self.columnar_disk_mb.map(from_megabytes),
             memtable_bytes: memory.memtable_bytes(),
+            histogram_bytes: memory.histogram_bytes(),
+            processors: self.processors.unwrap_or_else(crate::system::available_processors),
             stop_grace: Duration::from_secs(self.stop_grace.unwrap_or(10)),
             hold_cluster_version: self.hold_cluster_version.unwrap_or(false),
             log: LogOptions {
@@ -438,6 +452,20 @@ impl Settings {
             http_hosts: self.http_host.unwrap_or_default(),
         })
     }
+}
+
+fn data_directories(given: Option<Vec<PathBuf>>, role: Option<Role>) -> Result<Vec<PathBuf>, ConfigError> {
+    let data = given.unwrap_or_else(|| vec!["sharddb-data".into()]);
+    if !(1..=VOLUMES_MAX).contains(&data.len()) {
+        return Err(ConfigError::Invalid("data must name from 1 to 32 directories"));
+    }
+    if (1..data.len()).any(|at| data[..at].contains(&data[at])) {
+        return Err(ConfigError::Invalid("data names a directory twice"));
+    }
+    if role == Some(Role::Gateway) && data.len() > 1 {
+        return Err(ConfigError::Invalid("a gateway has one data directory"));
+    }
+    Ok(data)
 }
 
 fn from_megabytes(megabytes: usize) -> usize {
@@ -525,6 +553,7 @@ mod tests {
             assert!(file(text).expect("good settings").decide().is_err(), "{text}");
         }
         assert!(file("max-active-queries = 0").is_err());
+        assert!(file("processors = 0").expect("good settings").decide().is_err());
         assert!(file("max-connections = 0").expect("good settings").decide().is_err());
     }
 }

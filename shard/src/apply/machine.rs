@@ -27,7 +27,7 @@ use super::{
 };
 use crate::{
     columnar::ColumnarCache,
-    histogram::{Buckets, Histogram},
+    histogram::{Buckets, Histogram, StoredHistogram},
     intent_keys::IntentKeys,
     latches::{Latch, Latches},
     local,
@@ -66,6 +66,7 @@ pub(crate) struct Shared {
     pub(super) prepared_loads: super::load::PreparedLoads,
     /// The distribution of its versions.
     pub(crate) histogram: Histogram,
+    pub(crate) stored_histogram: StoredHistogram,
     /// Locks that outlive their leader.
     pub(crate) kept: Kept,
     /// Oldest accepted layout version of tables that were altered.
@@ -141,6 +142,7 @@ impl Shared {
             shard,
             node: environment.raft.node(),
             histogram: Histogram::default(),
+            stored_histogram: StoredHistogram::default(),
             range_cache: RangeCache::new(
                 Arc::clone(&environment.range_cache_bytes),
                 Arc::clone(&environment.columnar_memory),
@@ -169,12 +171,15 @@ impl Shared {
             admission: Arc::clone(&environment.admission),
         };
         range::reload(&shared, &shared.span())?;
-        shared.histogram.reset(shared.neighbours.take_histogram(shard).unwrap_or_else(|| shared.guess_histogram()));
+        match shared.neighbours.take_histogram(shard) {
+            Some(buckets) => shared.histogram.reset(buckets),
+            None => StoredHistogram::load(&shared)?,
+        }
         Ok(shared)
     }
 
     /// What the engine knows of the range's size without reading it.
-    pub(super) fn guess_histogram(&self) -> Buckets {
+    pub(crate) fn guess_histogram(&self) -> Buckets {
         let span = self.span();
         Buckets::guess(&span, self.engine.approximate_size(Cf::Data, &span))
     }

@@ -175,3 +175,85 @@ fn the_garbage_of_a_large_write_is_collected_in_steps_that_outlast_a_split() {
     assert_eq!(dirty(&histogram), steps[1..3].concat());
     assert!(histogram.plan_step(&steps[3]).runs.is_empty());
 }
+
+/// So many clean buckets of the usual size.
+fn large(buckets: u16) -> Histogram {
+    let histogram = Histogram::default();
+    histogram.reset(Buckets::guess(&Span::new("a", "z"), 7));
+    let start = |at: u16| [&b"a"[..], &at.to_be_bytes()].concat().into();
+    let tallies = (0..buckets).map(|at| Tally { start: start(at), ..tally("", BUCKET_BYTES) });
+    histogram.replace(&Span::new("a", "z"), tallies.collect());
+    histogram
+}
+
+#[test]
+fn histograms_stay_within_their_budget_and_miss_no_write() {
+    let (one, other, budget) = (large(8000), large(800), HistogramBudget::default());
+    write(&one, "a\x01\x01");
+    let sizes = [one.size(), other.size()];
+    budget.set(100_000);
+    budget.enforce(&[&one, &other]);
+    assert!((25_000..=100_000).contains(&(one.memory_bytes() + other.memory_bytes())));
+    assert_eq!([one.size(), other.size()], sizes);
+    assert!(one.bucket_bytes() > BUCKET_BYTES && other.bucket_bytes() == one.bucket_bytes());
+    let written = one.written_after(&Span::new("a", "z"), Timestamp(5));
+    assert!(written.len() == 1 && written[0].contains(b"a\x01\x01") && !written[0].contains(b"a\x02\x01"));
+    assert_eq!(dirty(&one), written);
+
+    other.clear(&Span::new("a", "z"));
+    (0..20).for_each(|_| budget.enforce(&[&other]));
+    assert_eq!(other.bucket_bytes(), BUCKET_BYTES);
+}
+
+#[test]
+fn samples_count_for_the_budget() {
+    let (histogram, budget) = (counted(), HistogramBudget::default());
+    for at in 0..1000_u16 {
+        let key = crate::mvcc::version_key(&[&b"h"[..], &at.to_be_bytes(), &[0; 500]].concat(), Timestamp(9));
+        histogram.write(&Arc::new(Batch::of_entries(Cf::Data, [(key, vec![0; BUCKET_BYTES as usize])])), || ());
+    }
+    assert!(histogram.memory_bytes() > 500_000);
+    budget.set(100_000);
+    budget.enforce(&[&histogram]);
+    assert!(histogram.memory_bytes() <= 100_000);
+    let blocks = histogram.blocks(&[proto::kv::Span { start: "h".into(), end: "i".into() }]);
+    assert!(blocks.len() > 50, "a query can still divide it");
+}
+
+/// A histogram that was stored at position 1 with an estimate of 1000, after a start in another state.
+fn restarted(histogram: &Histogram, span: &Span, position: u8, estimate: u64) -> Option<Histogram> {
+    let record = histogram.0.lock().clone().encode(stored::State { position: vec![1], estimate: 1000 });
+    let (buckets, _) = Buckets::decode(&record, span, &stored::State { position: vec![position], estimate })?;
+    Some(Histogram(Mutex::new(buckets)))
+}
+
+#[test]
+fn a_stored_histogram_is_exact_at_its_position_and_has_the_write_under_way() {
+    let (histogram, span) = (counted(), Span::new("a", "z"));
+    let batch = Arc::new(Batch::of_entries(Cf::Data, [(crate::mvcc::version_key(b"h", Timestamp(9)), vec![0])]));
+    let again = histogram.write(&batch, || restarted(&histogram, &span, 1, 5000)).expect("the same position");
+    assert_eq!(again.size(), histogram.size());
+    assert_eq!(again.written_after(&span, Timestamp(5)), [Span::new("g", "m")]);
+    assert_eq!(dirty(&again), [Span::new("g", "m")]);
+    assert!(restarted(&histogram, &Span::new("a", "y"), 1, 1000).is_none());
+    assert!(restarted(&histogram, &Span::new("b", "z"), 1, 1000).is_none());
+}
+
+#[test]
+fn an_outdated_histogram_gives_the_size_and_hides_no_write() {
+    let (histogram, span) = (large(6400), Span::new("a", "z"));
+    assert!(restarted(&histogram, &span, 2, 2000).is_none());
+    let again = restarted(&histogram, &span, 2, 1100).expect("little was written");
+    assert_eq!(again.size(), histogram.size());
+    assert!(!again.wants_count());
+    let buckets = |scan: Scan| scan.runs.iter().map(|run| run.buckets.len()).sum::<usize>();
+    assert_eq!(buckets(again.plan(Purpose::CollectPaced(Timestamp(1)))), 6400 / ROUNDS_PER_PASS);
+    assert_eq!(buckets(again.plan(Purpose::Collect)), 6400);
+    let still = restarted(&again, &span, 1, 1000).expect("the same position");
+    assert_eq!(still.written_after(&span, Timestamp::MAX), [span]);
+
+    let asked = Span::new("a\x01\x01", "a\x01\x03");
+    assert_eq!(again.written_after(&asked, Timestamp::MAX), [asked]);
+    assert!(again.wants_count());
+    assert_eq!(buckets(again.plan(Purpose::Count)), 2, "what a search for changes had to read is counted");
+}

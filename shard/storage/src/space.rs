@@ -79,6 +79,11 @@ impl DiskSpace {
         if self.total == 0 { *bounds.end() } else { (self.total / divisor).clamp(*bounds.start(), *bounds.end()) }
     }
 
+    /// The disk's size, if the system tells it.
+    pub fn total(&self) -> Option<u64> {
+        Some(self.total).filter(|total| *total > 0)
+    }
+
     /// Bytes that are kept from clients for the node's own writes.
     pub fn reserve(&self) -> u64 {
         (self.total / 8).min(RESERVE_BYTES_MAX)

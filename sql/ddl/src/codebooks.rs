@@ -69,6 +69,8 @@ pub(crate) struct Sample {
     index: IndexDescriptor,
     present: Arc<StoredCodebook>,
     reservoir: Reservoir,
+    /// Those that training may use.
+    threads: usize,
 }
 
 impl Sample {
@@ -94,7 +96,7 @@ impl Sample {
                 key.iter().filter_map(Datum::as_vector).for_each(|vector| reservoir.offer(vector));
             }
         }
-        Ok(Self { index: index.clone(), present, reservoir })
+        Ok(Self { index: index.clone(), present, reservoir, threads: env.processors() })
     }
 
     /// Whether a new codebook is worth new entries.
@@ -127,7 +129,7 @@ impl Sample {
             .min(CODEBOOK_BYTES_MAX / untrained.bytes_per_list())
             .min(vectors.len() / SAMPLES_MIN);
         vectors.truncate(lists * self.option("ef_construction").unwrap_or(USUAL_SAMPLES));
-        let threads = std::thread::available_parallelism().map_or(1, usize::from);
+        let threads = self.threads;
         let mut training = compute(move || KMeans::new(&untrained, vectors, lists)).await?;
         for _ in 0..ROUNDS {
             training = compute(move || {

@@ -25,6 +25,8 @@ pub trait Env: Send + Sync {
     fn histograms(&self) -> &dyn Histograms;
     /// The memory that the node's queries share.
     fn query_bytes(&self) -> usize;
+    /// The processors of the node.
+    fn processors(&self) -> usize;
     /// The directory for temporary files.
     fn spill_directory(&self) -> Option<&SpillDirectory>;
     /// Whether clients are trusted only for as long as no role has a password.

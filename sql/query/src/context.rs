@@ -49,9 +49,16 @@ pub struct QueryOptions {
     pub near_joins: bool,
 }
 
+/// For tests, which should not depend on their machine.
 impl Default for QueryOptions {
     fn default() -> Self {
-        let parallelism = std::thread::available_parallelism().map_or(1, usize::from);
+        Self::for_processors(2)
+    }
+}
+
+impl QueryOptions {
+    /// The usual limits of a node with so many processors.
+    pub fn for_processors(parallelism: usize) -> Self {
         let active_queries = QUERIES_OF_PROCESSOR * parallelism;
         Self {
             memory_bytes: 1 << 30,
@@ -154,6 +161,11 @@ impl QueryEngine {
             near_joins,
             columnar_bytes: options.columnar_bytes,
         })
+    }
+
+    /// The processors that it plans for.
+    pub fn processors(&self) -> usize {
+        self.config.target_partitions()
     }
 
     /// The runtime for long queries, whose threads yield to all others.

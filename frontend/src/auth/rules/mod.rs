@@ -56,6 +56,8 @@ pub enum RulesError {
 #[derive(Debug)]
 pub struct RuleFile {
     path: PathBuf,
+    /// The operator has named it, so its absence is a mistake that must not let everybody in.
+    is_required: bool,
     rules: RwLock<Option<Arc<[Rule]>>>,
 }
 
@@ -76,8 +78,14 @@ pub(crate) struct Applicant<'a> {
 impl RuleFile {
     /// Reads the rules, if there is such a file.
     pub fn open(path: &Path) -> Result<Self, RulesError> {
-        let rules = RwLock::new(read(path)?);
-        Ok(Self { path: path.to_owned(), rules })
+        let rules = RwLock::new(read(path, false)?);
+        Ok(Self { path: path.to_owned(), is_required: false, rules })
+    }
+
+    /// Reads the rules of a file that must exist, now and at each reload.
+    pub fn open_required(path: &Path) -> Result<Self, RulesError> {
+        let rules = RwLock::new(read(path, true)?);
+        Ok(Self { path: path.to_owned(), is_required: true, rules })
     }
 
     /// Whether there are rules.
@@ -120,11 +128,11 @@ fn refusal(what: &str, applicant: &Applicant<'_>) -> SqlError {
 }
 
 /// The text of the file; `None` if there is none.
-fn text(path: &Path) -> Result<Option<String>, RulesError> {
+fn text(path: &Path, is_required: bool) -> Result<Option<String>, RulesError> {
     let failed = |source| RulesError::Read { file: path.to_owned(), source };
     match std::fs::metadata(path) {
         // A link that leads nowhere is a file that cannot be read: without its rules, the wrong clients might come in.
-        Err(error) if error.kind() == io::ErrorKind::NotFound && !path.is_symlink() => return Ok(None),
+        Err(error) if error.kind() == io::ErrorKind::NotFound && !path.is_symlink() && !is_required => return Ok(None),
         Ok(metadata) if metadata.len() > FILE_BYTES_MAX => return Err(failed(io::ErrorKind::FileTooLarge.into())),
         _ => {}
     }
@@ -136,8 +144,8 @@ fn text(path: &Path) -> Result<Option<String>, RulesError> {
     Ok(Some(String::from_utf8_lossy(&bytes).into_owned()))
 }
 
-fn read(path: &Path) -> Result<Option<Arc<[Rule]>>, RulesError> {
-    let Some(text) = text(path)? else { return Ok(None) };
+fn read(path: &Path, is_required: bool) -> Result<Option<Arc<[Rule]>>, RulesError> {
+    let Some(text) = text(path, is_required)? else { return Ok(None) };
     parse(&text).map(Some).map_err(|(line, message)| RulesError::Rule { file: path.to_owned(), line, message })
 }
 
@@ -157,12 +165,12 @@ fn each_rule(text: &str) -> impl Iterator<Item = Result<Rule, (i32, String)>> + 
 impl RuleFile {
     /// What stands in the file now; `None` if there is no file.
     fn text(&self) -> SqlResult<Option<String>> {
-        text(&self.path).map_err(|error| SqlError::new(SqlState::IoError, error.to_string()))
+        text(&self.path, self.is_required).map_err(|error| SqlError::new(SqlState::IoError, error.to_string()))
     }
 
     /// Has the rules count for clients that come from now on, if all of them make sense.
     fn reload(&self) {
-        match read(&self.path) {
+        match read(&self.path, self.is_required) {
             Ok(rules) => {
                 *self.rules.write() = rules;
                 tracing::info!(file = %self.path.display(), "access rules were read again");

@@ -4,7 +4,7 @@ use super::*;
 
 fn rules(text: &str) -> RuleFile {
     let rules = parse(text).expect("good rules");
-    RuleFile { path: PathBuf::new(), rules: RwLock::new(Some(rules)) }
+    RuleFile { path: PathBuf::new(), is_required: false, rules: RwLock::new(Some(rules)) }
 }
 
 async fn judged(rules: &RuleFile, address: &str, user: &str, database: &str) -> Result<Method, String> {

@@ -44,8 +44,12 @@ pub struct EngineOptions {
     pub block_cache_bytes: usize,
     /// Bytes of the newest versions of keys that are kept beside the blocks.
     pub newest_bytes: usize,
-    /// Bytes of one memtable, and of the files that compactions write.
+    /// Bytes of one memtable.
     pub memtable_bytes: usize,
+    /// Bytes of the files that compactions write, if that is more than a memtable has.
+    pub file_bytes_min: usize,
+    /// Files that stay open. A read of any other one must open it, and RocksDB then reads its index again.
+    pub open_files: usize,
     /// Background threads for flushes and compactions.
     pub background_jobs: i32,
     /// The reserve that flushes and compactions draw on when the disk is full.
@@ -60,11 +64,20 @@ impl Default for EngineOptions {
             block_cache_bytes: 384 << 20,
             newest_bytes: 128 << 20,
             memtable_bytes: 64 << 20,
+            file_bytes_min: 0,
+            open_files: 1024,
             background_jobs: 2,
             space: None,
             tuning: RocksTuning::default(),
             encryption: Encryption::default(),
         }
+    }
+}
+
+impl EngineOptions {
+    /// Bytes of the files that compactions write.
+    pub fn file_bytes(&self) -> u64 {
+        self.memtable_bytes.max(self.file_bytes_min) as u64
     }
 }
 

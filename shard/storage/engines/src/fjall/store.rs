@@ -8,8 +8,8 @@
 use std::{fs, path::Path, sync::Arc};
 
 use lsm_tree::{
-    AbstractTree, AnyTree, Cache, CompressionType, Config, SeqNo, SequenceNumberCounter, TableId, Tree,
-    compaction::Leveled, config::CompressionPolicy, file::TABLES_FOLDER,
+    AbstractTree, AnyTree, Cache, CompressionType, Config, DescriptorTable, SeqNo, SequenceNumberCounter, TableId,
+    Tree, compaction::Leveled, config::CompressionPolicy, file::TABLES_FOLDER,
 };
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use storage::{Batch, Cf, DiskSpace, Error, Operation, Result, Snapshot, Span, blocking};
@@ -36,6 +36,7 @@ pub(super) struct Store {
     writing: Mutex<bool>,
     compacting: Mutex<()>,
     memtable_bytes: u64,
+    file_bytes: u64,
     space: Option<Arc<DiskSpace>>,
 }
 
@@ -43,13 +44,15 @@ impl Store {
     pub(super) fn open(path: &Path, options: &EngineOptions) -> Result<Self> {
         let config = Config::new(path, SequenceNumberCounter::default(), SequenceNumberCounter::default())
             .use_cache(Arc::new(Cache::with_capacity_bytes(options.block_cache_bytes as u64)))
+            .use_descriptor_table(Some(Arc::new(DescriptorTable::new(options.open_files))))
             .data_block_compression_policy(CompressionPolicy::all(CompressionType::Lz4));
         let AnyTree::Standard(tree) = config.open().map_err(convert)? else {
             unreachable!("values are not configured to be stored apart")
         };
         let view = RwLock::new(View::new(&tree, tree.get_highest_seqno().map_or(FIRST_SEQNO, |seqno| seqno + 1)));
         let (memtable_bytes, space) = (options.memtable_bytes as u64, options.space.clone());
-        Ok(Self { tree, view, writing: Mutex::new(false), compacting: Mutex::new(()), memtable_bytes, space })
+        let (writing, compacting) = (Mutex::new(false), Mutex::new(()));
+        Ok(Self { tree, view, writing, compacting, memtable_bytes, file_bytes: options.file_bytes(), space })
     }
 
     pub(super) fn view(&self) -> View {
@@ -159,7 +162,7 @@ impl Store {
     pub(super) fn compact(&self) -> Result<bool> {
         let _one_at_a_time = self.compacting.lock();
         let (before, first_output) = (self.tree.current_version().id(), self.tree.next_table_id());
-        let strategy = Arc::new(Leveled::default().with_table_target_size(self.memtable_bytes));
+        let strategy = Arc::new(Leveled::default().with_table_target_size(self.file_bytes));
         let compacted = self.tree.compact(strategy, KEEP_NONE).map_err(convert);
         if matches!(compacted, Err(Error::DiskFull)) {
             self.remove_orphans(first_output);

@@ -32,7 +32,7 @@ pub(super) fn database_options(options: &EngineOptions, env: &FileEnv) -> Option
     database.set_atomic_flush(true);
     database.set_max_background_jobs(options.background_jobs);
     database.set_bytes_per_sync(1 << 20);
-    database.set_max_open_files(1024);
+    database.set_max_open_files(options.open_files.try_into().unwrap_or(i32::MAX));
     database.set_keep_log_file_num(4);
     // RocksDB's own choice, 4 MiB, would take the reserve of a small disk at each start.
     database.set_manifest_preallocation_size(64 << 10);
@@ -64,8 +64,8 @@ pub(super) fn family_options(cf: Cf, options: &EngineOptions, cache: &Cache, env
     let mut family = env.options();
     family.set_write_buffer_size(if cf == Cf::Data { options.memtable_bytes } else { options.memtable_bytes / 4 });
     family.set_max_write_buffer_number(4);
-    family.set_target_file_size_base(options.memtable_bytes as u64);
-    family.set_max_bytes_for_level_base(4 * options.memtable_bytes as u64);
+    family.set_target_file_size_base(options.file_bytes());
+    family.set_max_bytes_for_level_base(4 * options.file_bytes());
     options.tuning.tune_family(&mut family);
     family.set_level_compaction_dynamic_level_bytes(true);
     if cf == Cf::Data {
