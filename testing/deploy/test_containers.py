@@ -7,11 +7,13 @@ import subprocess
 
 import pytest
 import yaml
-from containers import BINARY, ROOT, engine, eventually, output
+from containers import BINARY, ROOT, Engine, engine, eventually, output
 
 PASSWORD = "it's :a $ecret \\ ü"
 CHART = ROOT / "deploy/helm/sharddb"
 VALUES = ["--namespace", "shop", "--set", "image=sharddb,certificatesSecret=certs,passwordSecret=password,arguments={--cache-mb,64}"]
+VALUES += ["--set", "tlsSecret=tls,clientCaSecret=ca,keySecret=keys,accessRules=hostssl all all all scram-sha-256"]
+VALUES += ["--set", "variables[0].name=SHARDDB_MAX_CONNECTIONS", "--set-string", "variables[0].value=77"]
 
 
 @pytest.fixture
@@ -61,6 +63,14 @@ def test_the_images_command_serves_one_node(containers):
     assert sql(containers.create("client", {}, {}), "db", "SELECT 1") == "1"
 
 
+def test_the_first_start_makes_its_volume_by_the_arguments(containers: Engine) -> None:
+    node = containers.create("db", {"/var/lib/sharddb": containers.volume("db")}, {"SHARDDB_PASSWORD": PASSWORD})
+    arguments = "--engine fjall --data=/var/lib/sharddb/other --socket-dir /tmp --rpc-addr=127.0.0.1:7000"
+    start_all({"db": node}, ["sharddb-node", *arguments.split()], ["curl", "-fs", "http://127.0.0.1:8433/readyz"])
+    assert sql(node, "db", "SELECT engine, current_setting('data_directory') FROM sharddb.volumes") == "fjall|/var/lib/sharddb/other"
+    assert "password authentication failed" in sql(node, "db", "SELECT", "wrong")
+
+
 def test_the_compose_file_makes_a_cluster(containers):
     config = ["docker-compose", "--file", str(ROOT / "deploy/compose.yaml"), "config", "--format", "json"]
     # The output is a compose file again, with its dollar signs doubled.
@@ -100,8 +110,14 @@ def test_the_chart_makes_a_cluster(containers):
     domain, certs = f"{nodes_spec['serviceName']}.shop.svc", containers.volume("certs")
     output(BINARY, "cert", "create-ca", "--certs-dir", certs)
     output(BINARY, "cert", "create-node", "--certs-dir", certs, f"*.{domain}")
+    mounted = {name: containers.volume(name) for name in ["tls", "keys", "access-rules"]} | {"certs": certs, "client-ca": certs}
+    shutil.copy(certs / "node.crt", mounted["tls"] / "tls.crt")
+    shutil.copy(certs / "node.key", mounted["tls"] / "tls.key")
+    output(BINARY, "key", "add", mounted["keys"] / "keys")
+    [rules] = [each["data"] for each in objects if each["kind"] == "ConfigMap"]
+    (mounted["access-rules"] / "pg_hba.conf").write_text(rules["pg_hba.conf"] + "\nhost all all 127.0.0.1/32 scram-sha-256")
     # As the kubelet mounts a Secret.
-    for file in certs.iterdir():
+    for file in [file for folder in mounted.values() for file in folder.iterdir()]:
         shutil.chown(file, 0, nodes_spec["template"]["spec"]["securityContext"]["fsGroup"])
         file.chmod(nodes_spec["template"]["spec"]["volumes"][0]["secret"]["defaultMode"])
 
@@ -109,7 +125,9 @@ def test_the_chart_makes_a_cluster(containers):
         variables = {each["name"]: each.get("value", "").replace("$(POD_NAME)", name) for each in pod["env"]}
         zone = {"fieldRef": {"fieldPath": "metadata.labels['topology.kubernetes.io/zone']"}}
         variables |= {each["name"]: name for each in pod["env"] if each.get("valueFrom") == zone}
-        volumes = {"data": containers.volume(name), "certs": certs}
+        request = {"resourceFieldRef": {"resource": "requests.cpu", "divisor": "1"}}
+        variables |= {each["name"]: pod["resources"]["requests"]["cpu"] for each in pod["env"] if each.get("valueFrom") == request}
+        volumes = mounted | {"data": containers.volume(name)}
         mounts = {mount["mountPath"]: volumes[mount["name"]] for mount in pod["volumeMounts"]}
         return containers.create(f"{name}.{domain}", mounts, variables | {"SHARDDB_PASSWORD": PASSWORD})
 
@@ -121,3 +139,6 @@ def test_the_chart_makes_a_cluster(containers):
     check_cluster(nodes, pod["command"] + pod["args"], ["sh", "-c", check])
     first, localities = f"db-0.{domain}", "SELECT string_agg(DISTINCT locality, ' ' ORDER BY locality) FROM sharddb.nodes"
     assert sql(nodes[first], first, localities) == "zone=db-0 zone=db-1 zone=db-2"
+    assert sql(nodes[first], first, "SELECT bool_and(encrypted), current_setting('max_connections') FROM sharddb.volumes") == "t|77"
+    plain = nodes[first].run("sharddb", "sql", "-w", f"postgresql://postgres@{first}:5433/postgres?sslmode=disable", "-c", "SELECT")
+    assert "no pg_hba.conf entry" in plain.stderr

@@ -1,8 +1,11 @@
 """The Debian package in a fresh Debian, and the tarball."""
 
 import configparser
+import os
 import platform
 import shutil
+import subprocess
+from pathlib import Path
 
 from containers import ROOT, output
 
@@ -16,6 +19,19 @@ SESSION = """
     MAINPID=$! {reload}
     psql -Atc 'SELECT count(*) FROM pgbench_history'
     kill $! && wait $!"""
+
+
+def test_a_binary_that_needs_a_library_of_its_own_is_refused(tmp_path: Path) -> None:
+    (tmp_path / "own.c").write_text("int own(void) { return 0; }")
+    (tmp_path / "main.c").write_text('#include <stdio.h>\nint own(void); int main(void) { puts("sharddb 1.0"); return 0; }')
+    output("gcc", "-shared", "-o", tmp_path / "libown.so", tmp_path / "own.c")
+    own = ["-Wl,--no-as-needed", f"-L{tmp_path}", "-lown"]
+    for flags, reason in [(own, "not found"), ([*own, f"-Wl,-rpath,{tmp_path}"], f"{tmp_path}/libown.so"), ([], None)]:
+        output("gcc", "-o", tmp_path / "binary", tmp_path / "main.c", *flags)
+        variables = os.environ | {"SHARDDB_BINARY": str(tmp_path / "binary"), "LD_LIBRARY_PATH": str(tmp_path)}
+        done = subprocess.run([ROOT / "scripts/package", tmp_path / "out"], capture_output=True, text=True, check=False, env=variables)
+        assert (done.returncode == 0) == (tmp_path / "out").exists() == (reason is None), done.stderr
+        assert reason is None or f"libown.so ({reason})" in done.stderr
 
 
 def test_the_package_installs_and_serves_pgbench(tmp_path):
@@ -41,6 +57,9 @@ def test_the_package_installs_and_serves_pgbench(tmp_path):
         assert inside("sharddb", "--version").startswith("sharddb ")
         inside(*install, "iproute2", "postgresql", "systemd")
         inside("systemd-analyze", "verify", "--man=no", "/lib/systemd/system/sharddb.service")
+        drop_in = "/etc/systemd/system/sharddb.service.d"
+        inside("install", "-D", "-m", "644", "-t", drop_in, "/usr/share/doc/sharddb/nvme-reservations/sharddb.conf")
+        inside("systemd-analyze", "verify", "--man=no", "sharddb.service")
         unit = configparser.ConfigParser()
         unit.read(root / "lib/systemd/system/sharddb.service")
         service = unit["Service"]
