@@ -143,6 +143,9 @@ impl ClusterVersion {
     /// A time that most of the meta group's clocks agree on, and windows of timestamps that are given back.
     pub const CLUSTER_TIME: Self = Self(4);
 
+    /// CONNECTION LIMIT of a database, which an older node would neither apply nor keep.
+    pub const DATABASE_CONNECTION_LIMITS: Self = Self(4);
+
     /// The version in a message. A binary from before cluster versions sends none, which reads as 0.
     pub fn from_wire(number: u32) -> Self {
         Self(number).max(Self::OLDEST)

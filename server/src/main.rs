@@ -26,8 +26,8 @@ static ALLOCATOR: allocator::Allocator = allocator::Allocator;
 const RUNTIME_TIME: Duration = Duration::from_secs(2);
 /// Time that stopping may take besides the grace of open transactions; flushing the storage is most of it.
 const STOP_TIME: Duration = Duration::from_secs(60);
-/// Time between wake-ups of an idle worker: short beside a lease and the timeout of a ping.
-const WAKE_INTERVAL: Duration = Duration::from_millis(100);
+/// Threads for blocking work beside one for each session, which may sleep or wait for its turn within a function.
+const BLOCKING_THREADS: usize = 512;
 
 /// Exit status after a second signal, as a shell reports an interrupted process.
 const INTERRUPTED: i32 = 130;
@@ -185,17 +185,18 @@ fn start(flags: Flags) -> Result<(), Failure> {
     sharddb_server::raise_file_limit();
     sharddb_server::load_time_zones();
     let mut builder = tokio::runtime::Builder::new_multi_thread();
-    if std::env::var_os("TOKIO_WORKER_THREADS").is_none() {
-        builder.worker_threads(config.processors);
-    }
+    builder.worker_threads(config.processors + governor::RESERVE_WORKERS);
+    builder.max_blocking_threads(config.max_connections.saturating_add(BLOCKING_THREADS).min(u32::MAX as usize));
     let workers = builder.enable_all().thread_name("sharddb").thread_stack_size(THREAD_STACK_BYTES).build()?;
+    governor::heap::set_limit(config.heap_bytes);
+    let watchdog = governor::start(workers.handle().clone(), config.processors)?;
     let stop = CancellationToken::new();
     let stop_time = config.stop_grace + STOP_TIME;
     let serving = workers.spawn(serve(config, logs, hangups, stop.clone()));
-    lifecycle.spawn(keep_polling(workers.handle().clone()));
     let outcome = lifecycle.block_on(supervise(serving, stop.clone(), stop_time));
     // Tokio ends a task that is still running by a panic at its next timer. All that matters has stopped, so that is no news.
     std::panic::set_hook(Box::new(|panic| tracing::debug!(%panic, "a task was cut off at the exit")));
+    drop(watchdog);
     workers.shutdown_timeout(RUNTIME_TIME);
     outcome.map_err(|error| match error.downcast_ref() {
         Some(InstanceError::Replaced) if !stop.is_cancelled() => {
@@ -210,15 +211,6 @@ fn restart() -> io::Error {
     match std::env::current_exe() {
         Ok(program) => std::process::Command::new(program).args(std::env::args_os().skip(1)).exec(),
         Err(error) => error,
-    }
-}
-
-/// Wakes an idle worker now and then. Only one worker waits for sockets and timers, and it runs what they wake itself: if that
-/// takes long, as copying a large value does, nobody would look at them meanwhile although other workers sleep.
-async fn keep_polling(workers: tokio::runtime::Handle) {
-    loop {
-        tokio::time::sleep(WAKE_INTERVAL).await;
-        workers.spawn(async {});
     }
 }
 

@@ -74,12 +74,12 @@ def test_all_that_a_database_has_is_moved_or_named(node, postgresql):
     postgresql.sql("ALTER DATABASE store SET default_transaction_read_only = on")
     said = node.run(*move, "--finish", "--skip-unsupported").stdout.partition("Switch now")
     assert said[1], said
-    for left_out in ("the replication slot warehouse", "ALTER ROLE postgres SET temp_buffers", "ALTER DATABASE store CONNECTION LIMIT"):
+    for left_out in ("the replication slot warehouse", "ALTER ROLE postgres SET temp_buffers"):
         assert f"left out: {left_out}" in said[0]
     assert "left out: ALTER DATABASE store SET default_transaction_read_only" in said[0]
     assert "reader" not in said[0] and "keeper" not in said[0]
 
-    postgresql.sql("ALTER DATABASE store RESET default_transaction_read_only; ALTER DATABASE store CONNECTION LIMIT -1")
+    postgresql.sql("ALTER DATABASE store RESET default_transaction_read_only")
     there, here = (sorted(server.tool("pg_dump", "store", "--create").splitlines()) for server in (postgresql, node))
     incidental = ("\\restrict", "\\unrestrict", "-- Dumped from")
     assert [line for line in here if not line.startswith(incidental)] == [line for line in there if not line.startswith(incidental)]

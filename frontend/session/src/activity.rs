@@ -10,6 +10,7 @@ use std::{
 
 use access::CancelHandle;
 use functions::{AdvisoryLock, Host};
+use governor::{Meter, WaitEvent};
 use parking_lot::Mutex;
 use proto::kv::{RelationLock, SessionReport};
 use types::Oid;
@@ -44,6 +45,7 @@ pub(crate) struct Activity {
     pub(crate) began: i64,
     host: Weak<SessionHost>,
     cancel: CancelHandle,
+    meter: Arc<Meter>,
     present: Mutex<Present>,
 }
 
@@ -147,7 +149,13 @@ pub(crate) struct Identity {
 }
 
 impl Activity {
-    pub(crate) fn new(identity: &Identity, began: i64, host: &Arc<SessionHost>, cancel: CancelHandle) -> Self {
+    pub(crate) fn new(
+        identity: &Identity,
+        began: i64,
+        host: &Arc<SessionHost>,
+        cancel: CancelHandle,
+        meter: &Arc<Meter>,
+    ) -> Self {
         let present = Present {
             query: Arc::from(""),
             query_began: None,
@@ -165,6 +173,7 @@ impl Activity {
             began,
             host: Arc::downgrade(host),
             cancel,
+            meter: Arc::clone(meter),
             present: Mutex::new(present),
         }
     }
@@ -217,6 +226,7 @@ impl Activity {
             snapshot_number: 0,
             txns: host.as_ref().map_or_else(Vec::new, |host| host.advisory.txns(self.state(&present) != "idle")),
             wait: None,
+            admission_wait: self.meter.wait_event().map_or("", WaitEvent::name).to_owned(),
             progress: None,
             pid: self.pid,
             database: self.database.0,

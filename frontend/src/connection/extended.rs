@@ -42,7 +42,7 @@ impl Connection {
         if name.is_empty() {
             self.unnamed = Some(prepared);
         } else {
-            self.session.keep_statement(name, prepared);
+            self.session.keep_statement(name, prepared)?;
         }
         wire::put(&mut self.socket.output, &ParseComplete::new());
         Ok(())
@@ -67,6 +67,10 @@ impl Connection {
         let columns = prepared.fields.as_ref().map_or(0, |fields| fields.len());
         let formats = Formats::new(&bind.result_column_format_codes, columns)?;
         let portal = Portal { prepared: prepared.clone(), formats, state: PortalState::Bound(parameters) };
+        self.session
+            .meter()
+            .check_transaction()
+            .or_else(|error| if portal_name.is_empty() { Ok(()) } else { Err(error) })?;
         self.portals.make_room(portal_name)?;
         self.portals.insert(portal_name, portal);
         wire::put(&mut self.socket.output, &BindComplete::new());

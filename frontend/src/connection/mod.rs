@@ -53,6 +53,8 @@ use crate::{
 
 /// How long ReadyForQuery waits for notifications to be read from their queue. Those that take longer are sent later.
 const REFILL_TIME_MAX: std::time::Duration = std::time::Duration::from_secs(10);
+/// From this length on, a message is read only while there is memory for it.
+const LONG_MESSAGE_BYTES: usize = 1 << 20;
 
 /// Why a connection ends.
 #[derive(Debug)]
@@ -134,7 +136,7 @@ pub(crate) struct Connection {
     checkpoints: Vec<Checkpoint>,
     /// Statements that are still to run of those whose locks were prefetched.
     prefetched_runs: usize,
-    /// Bytes of a CopyData message that are to be passed over.
+    /// Bytes of a message that are to be passed over.
     passing_over: usize,
     /// Parameters as the client was told last.
     told: HashMap<String, String>,
@@ -182,11 +184,15 @@ impl Connection {
 
     /// Serves the client until the connection ends.
     pub(crate) async fn run(&mut self) -> End {
-        loop {
-            if let Err(end) = self.step().await {
-                return end;
+        let meter = Arc::clone(self.session.meter());
+        let steps = pin!(async {
+            loop {
+                if let Err(end) = self.step().await {
+                    return end;
+                }
             }
-        }
+        });
+        governor::scope(meter, steps).await
     }
 
     /// Handles the next message, or waits for it.
@@ -199,6 +205,7 @@ impl Connection {
             return self.end_message(written).await;
         }
         match wire::take_frame(&mut self.socket.input)? {
+            Taken::Needs(bytes @ LONG_MESSAGE_BYTES..) => Box::pin(self.wait_for_long_message(bytes)).await,
             Taken::Needs(bytes) => self.wait_for_input(bytes).await,
             Taken::Whole(_) if self.must_drain() && self.drain.refuses_requests() => {
                 self.flush().await?;
@@ -219,7 +226,17 @@ impl Connection {
         self.session.status() == TransactionStatus::Idle && !self.drain.awaits_sync && !self.skipping
     }
 
-    /// Drops what is left of a CopyData message whose COPY has failed.
+    /// Reads on in a message of so many bytes, or fails it unread if there is no memory for its rest and for one copy of it.
+    async fn wait_for_long_message(&mut self, bytes: usize) -> Result<(), End> {
+        let Err(error) = governor::check_memory(2 * bytes - self.socket.input.len()) else {
+            return self.wait_for_input(bytes).await;
+        };
+        let tag = self.socket.input[0];
+        self.passing_over = bytes;
+        if self.skipping || tag == b'd' { Ok(()) } else { self.refuse(tag, error).await }
+    }
+
+    /// Drops what is left of a message that was refused, or of a CopyData message whose COPY has failed.
     async fn pass_over(&mut self) -> Result<(), End> {
         if self.socket.input.is_empty() {
             return self.wait_for_input(1).await;
@@ -399,6 +416,7 @@ impl Connection {
             TransactionStatus::InTransaction => response::TransactionStatus::Transaction,
             TransactionStatus::Failed => response::TransactionStatus::Error,
         };
+        self.session.note_ready();
         wire::put(&mut self.socket.output, &ReadyForQuery::new(status));
         self.drain.awaits_sync = false;
         self.socket.mark_due();

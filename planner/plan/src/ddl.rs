@@ -201,6 +201,8 @@ pub struct DatabaseOptions {
     pub template: Option<String>,
     /// ALLOW_CONNECTIONS.
     pub allow_connections: Option<bool>,
+    /// CONNECTION LIMIT; -1 is none.
+    pub connection_limit: Option<i64>,
     /// IS_TEMPLATE.
     pub is_template: Option<bool>,
     /// LC_COLLATE, or else LOCALE.

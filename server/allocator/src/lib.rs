@@ -3,6 +3,8 @@
 //! mimalloc hands out all blocks of a page before it reuses one, so a statement's futures and buffers would land in memory that has left
 //! the processor's cache. Here the block that was freed last is reused first.
 //!
+//! It also counts the bytes that are allocated, for the governor.
+//!
 //! # Invariant
 //! A block whose layout has a [`SizeClass`] is mimalloc's, and has at least that class's size and alignment.
 
@@ -14,6 +16,7 @@ use std::{
     ptr,
 };
 
+use governor::heap;
 use mimalloc::MiMalloc;
 
 use crate::{size_class::SizeClass, thread_cache::ThreadCache};
@@ -34,17 +37,20 @@ fn rounded(layout: Layout) -> Layout {
 // SAFETY: by the invariant any block of a class serves any layout of that class, and the cache hands each block out once.
 unsafe impl GlobalAlloc for Allocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        heap::count(layout.size().cast_signed());
         let cached = SizeClass::of(layout).and_then(|class| CACHE.try_with(|cache| cache.pop(class)).ok()?);
         // SAFETY: rounding leaves the size above zero.
         cached.map_or_else(|| unsafe { MiMalloc.alloc(rounded(layout)) }, ptr::NonNull::as_ptr)
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        heap::count(layout.size().cast_signed());
         // SAFETY: as in `alloc`.
         unsafe { MiMalloc.alloc_zeroed(rounded(layout)) }
     }
 
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        heap::count(-layout.size().cast_signed());
         // SAFETY: the caller gives up a block that was allocated for this layout.
         unsafe {
             let keep = |class| CACHE.try_with(|cache| cache.push(class, block)) == Ok(true);
@@ -58,9 +64,13 @@ unsafe impl GlobalAlloc for Allocator {
         // SAFETY: the caller vouches for the block and for the new layout. Two live blocks do not overlap.
         unsafe {
             let new = Layout::from_size_align_unchecked(size, layout.align());
+            let counted = |block| {
+                heap::count(size.cast_signed() - layout.size().cast_signed());
+                block
+            };
             match SizeClass::of(new) {
-                None => MiMalloc.realloc(block, rounded(layout), size),
-                class if class == SizeClass::of(layout) => block,
+                None => counted(MiMalloc.realloc(block, rounded(layout), size)),
+                class if class == SizeClass::of(layout) => counted(block),
                 _ => {
                     let moved = self.alloc(new);
                     if !moved.is_null() {

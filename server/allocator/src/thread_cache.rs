@@ -55,7 +55,9 @@ impl ThreadCache {
 }
 
 impl Drop for ThreadCache {
+    /// The thread ends.
     fn drop(&mut self) {
+        governor::heap::report();
         for class in SizeClass::all() {
             while let Some(block) = self.pop(class) {
                 // SAFETY: `push` was promised that.

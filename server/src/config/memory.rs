@@ -9,6 +9,8 @@ const MB: usize = 1 << 20;
 const BYTES_MIN: usize = 256 * MB;
 /// What no budget counts: code, stacks, sessions, the catalog, requests in flight and what the allocator holds back.
 const UNCOUNTED_BYTES: usize = 512 * MB;
+/// The part of that which is not allocated: code and stacks.
+const PROGRAM_BYTES: usize = 128 * MB;
 /// Up to this much a node takes the whole machine, and beyond twice as much it leaves half to the page cache. It is also assumed
 /// where the system does not tell.
 const SMALL_MACHINE_BYTES: usize = 4096 * MB + UNCOUNTED_BYTES;
@@ -66,6 +68,14 @@ impl Memory {
 
     pub(super) fn histogram_bytes(self) -> usize {
         self.counted() / 64
+    }
+
+    /// What is left beside the program and the engine, or what these budgets need if flags have raised them beyond that.
+    pub(super) fn heap_bytes(self, columnar_bytes: usize, query_bytes: usize) -> usize {
+        let left = self.0.saturating_sub(PROGRAM_BYTES + self.cache_bytes() + 3 * self.memtable_bytes());
+        // Fragments have half as much as queries.
+        let budgets = columnar_bytes.saturating_add(query_bytes).saturating_add(query_bytes / 2);
+        left.max(budgets.saturating_add(UNCOUNTED_BYTES - PROGRAM_BYTES))
     }
 
     /// An engine usually has two or three times as much, and six times at most.

@@ -285,6 +285,8 @@ pub struct Config {
     pub memtable_bytes: usize,
     /// Bytes for sorts, joins and aggregates.
     pub query_bytes: usize,
+    /// What the process may allocate outside its storage engines before statements fail.
+    pub heap_bytes: usize,
     /// Bytes of the columnar cache.
     pub columnar_bytes: usize,
     /// Bytes of its files on each volume, if not as many as suit the disk.
@@ -408,6 +410,8 @@ impl Settings {
             return Err(ConfigError::Invalid("processors must be from 1 to 1024"));
         }
         let memory = self.memory.unwrap_or_else(Memory::detect);
+        let columnar_bytes = self.columnar_mb.map_or(memory.columnar_bytes(), from_megabytes);
+        let query_bytes = self.query_mb.map_or(memory.query_bytes(), from_megabytes);
         Ok(Config {
             data: data.remove(0),
             further_data: data,
@@ -430,8 +434,9 @@ impl Settings {
             tls_client_ca: self.tls_client_ca,
             max_connections,
             max_active_queries: self.max_active_queries,
-            columnar_bytes: self.columnar_mb.map_or(memory.columnar_bytes(), from_megabytes),
-            query_bytes: self.query_mb.map_or(memory.query_bytes(), from_megabytes),
+            columnar_bytes,
+            query_bytes,
+            heap_bytes: memory.heap_bytes(columnar_bytes, query_bytes),
             cache_bytes: self.cache_mb.map_or(memory.cache_bytes(), from_megabytes),
             columnar_disk_bytes: self.columnar_disk_mb.map(from_megabytes),
             memtable_bytes: memory.memtable_bytes(),

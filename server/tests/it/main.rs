@@ -16,6 +16,7 @@ mod fragments;
 mod full_disk;
 mod generated;
 mod http;
+mod limits;
 mod loads;
 mod lock_spans;
 mod lost_table_locks;

@@ -23,6 +23,11 @@ struct Cooperative {
     since: Option<Instant>,
 }
 
+/// Fails if the query should end, for a loop over batches that may never have to wait.
+pub fn check_interrupt() -> sql_error::SqlResult<()> {
+    types::interrupt::check_now()
+}
+
 /// Has a stream give way now and then.
 pub fn patient(rows: SendableRecordBatchStream) -> SendableRecordBatchStream {
     Box::pin(Cooperative { rows, since: None })

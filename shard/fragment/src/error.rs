@@ -32,7 +32,7 @@ pub fn from_datafusion(error: &DataFusionError) -> SqlError {
         DataFusionError::ArrowError(inner, _) => from_arrow(inner),
         DataFusionError::ResourcesExhausted(detail) => {
             let error = SqlError::new(SqlState::OutOfMemory, "out of memory").with_detail(format!("{detail}."));
-            error.with_hint("The server's --query-mb sets the memory that queries share.")
+            error.with_hint("The server's --query-mb sets the memory that queries share, and sharddb.memory_limit a role's part of it.")
         }
         DataFusionError::IoError(error) => of_file(error),
         DataFusionError::NotImplemented(what) => SqlError::unsupported(what),
@@ -62,6 +62,9 @@ pub fn from_arrow(error: &ArrowError) -> SqlError {
 
 /// The only files of a query are those that it spills to.
 fn of_file(error: &io::Error) -> SqlError {
+    if let Some(sql) = error.get_ref().and_then(|source| source.downcast_ref::<SqlError>()) {
+        return sql.clone();
+    }
     let is_full = matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded);
     let state = if is_full { SqlState::DiskFull } else { SqlState::IoError };
     SqlError::new(state, format!("could not access a temporary file: {error}"))

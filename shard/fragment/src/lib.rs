@@ -38,7 +38,7 @@ pub use builder::{ColumnBuilder, array_of, normalize, null_array};
 pub use codec::{decode_fragment, encode_fragment, is_encodable};
 pub use column::{Column, batch_rows, datum_at};
 pub use columnar::{Encoded, Selection, fuse, merge_rows};
-pub use cooperative::patient;
+pub use cooperative::{check_interrupt, patient};
 pub use error::{from_arrow, from_datafusion, to_datafusion};
 pub use join::{HashJoin, InBucket, KeyFilter, KeyFilters};
 pub use keys::{KeyForm, key_array, key_form, key_type};

@@ -4,6 +4,7 @@
 //!
 //! # Invariants
 //! * An account takes at most three quarters of what the others leave (a dynamic threshold), so no statement starves the rest.
+//!   The same holds within the limit of its role or its database.
 //! * Within an account, operators that can spill do so before they crowd out those that cannot.
 //! * A small allowance is granted whatever the others have taken: large statements never make a short one fail.
 
@@ -27,6 +28,7 @@ use datafusion::{
     prelude::SessionConfig,
 };
 use encryption::SpillDirectory;
+use governor::MemoryQuota;
 use parking_lot::Mutex;
 use sql_error::SqlResult;
 
@@ -34,6 +36,9 @@ use crate::{error::from_datafusion, spill};
 
 /// The part of all memory that each account may use in any case: 4 MiB of the default.
 const ALLOWANCE_PART: usize = 256;
+
+/// The same where the memory of its role or database is used up.
+const POOL_ALLOWANCE_BYTES: usize = 1 << 20;
 
 /// What an operator that can spill is granted for its first batch in any case: a few times the bytes at which a shard ends one.
 const FIRST_BATCH_BYTES: usize = 32 << 20;
@@ -70,9 +75,10 @@ impl QueryMemory {
         SessionConfig::new().with_sort_spill_reservation_bytes(MERGE_BYTES.min(self.limit / MERGE_PART))
     }
 
-    /// A new account.
+    /// A new account, which also counts for the pools of the running work.
     pub fn account(&self) -> Arc<dyn MemoryPool> {
-        Arc::new(Account { limit: self.limit, used: Arc::clone(&self.used), own: Mutex::default() })
+        let quota = MemoryQuota::of_current();
+        Arc::new(Account { limit: self.limit, used: Arc::clone(&self.used), quota, own: Mutex::default() })
     }
 
     /// What operators run with that have a new account.
@@ -87,6 +93,7 @@ impl QueryMemory {
 struct Account {
     limit: usize,
     used: Arc<AtomicUsize>,
+    quota: MemoryQuota,
     own: Mutex<Own>,
 }
 
@@ -137,21 +144,25 @@ impl MemoryPool for Account {
         let mut own = self.own.lock();
         *own.of(reservation) += more;
         self.used.fetch_add(more, Ordering::Relaxed);
+        self.quota.add(more);
     }
 
     fn shrink(&self, reservation: &MemoryReservation, less: usize) {
         let mut own = self.own.lock();
         *own.of(reservation) -= less;
         self.used.fetch_sub(less, Ordering::Relaxed);
+        self.quota.subtract(less);
     }
 
     fn try_grow(&self, reservation: &MemoryReservation, more: usize) -> Result<()> {
         let mut own = self.own.lock();
         let had = own.spillable + own.unspillable;
-        let share = |used: usize| self.limit.saturating_sub(used.saturating_sub(had)) / 4 * 3;
+        let of_pools = self.quota.left().saturating_add(had);
+        let share = |used: usize| self.limit.saturating_sub(used.saturating_sub(had)).min(of_pools) / 4 * 3;
         // An operator cannot spill less than one batch, which is in memory already.
         let is_first_batch = reservation.consumer().can_spill() && reservation.size() == 0 && more <= FIRST_BATCH_BYTES;
-        let is_small = is_first_batch || had + more <= self.limit / ALLOWANCE_PART;
+        let is_small =
+            is_first_batch || had + more <= (self.limit / ALLOWANCE_PART).min(of_pools.max(POOL_ALLOWANCE_BYTES));
         let grown = |used| (is_small || own.admits(reservation, more, share(used))).then_some(used + more);
         if let Err(used) = self.used.fetch_update(Ordering::Relaxed, Ordering::Relaxed, grown) {
             let (name, more, had) =
@@ -160,6 +171,7 @@ impl MemoryPool for Account {
             return resources_err!("{name} needs {more} more, while the statement has {had} and may have {share}");
         }
         *own.of(reservation) += more;
+        self.quota.add(more);
         Ok(())
     }
 

@@ -1,7 +1,9 @@
-//! DataFusion's spill files, encrypted where the volume is. The files and their limits stay DataFusion's own.
+//! DataFusion's spill files, counted for `temp_file_limit` and encrypted where the volume is.
 
 use std::{
+    borrow::Cow,
     io::{self, Write},
+    path::Path,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -19,43 +21,59 @@ use datafusion::{
 };
 use encryption::{Keystream, SpillDirectory};
 use futures::{StreamExt, TryStreamExt, stream::BoxStream};
+use governor::TempFileSize;
 
 /// A runtime that spills to a directory, or else to the system's place for temporary files.
 pub(crate) fn runtime(directory: Option<&SpillDirectory>) -> Result<Arc<RuntimeEnv>> {
     let mut disk = DiskManagerBuilder::default();
     if let Some(directory) = directory {
         disk.set_mode(DiskManagerMode::Directories(vec![directory.path.clone()]));
-        if directory.is_encrypted {
-            disk = DiskManagerBuilder::default().with_temp_file_factory(Arc::new(Encrypting(Arc::new(disk.build()?))));
-        }
     }
-    RuntimeEnvBuilder::new().with_disk_manager_builder(disk).build_arc()
+    let is_encrypted = directory.is_some_and(|directory| directory.is_encrypted);
+    let files = Arc::new(Files { disk: Arc::new(disk.build()?), is_encrypted });
+    RuntimeEnvBuilder::new()
+        .with_disk_manager_builder(DiskManagerBuilder::default().with_temp_file_factory(files))
+        .build_arc()
 }
 
-struct Encrypting(Arc<DiskManager>);
+struct Files {
+    disk: Arc<DiskManager>,
+    is_encrypted: bool,
+}
 
-impl TempFileFactory for Encrypting {
+impl TempFileFactory for Files {
     fn create_temp_file(&self, description: &str) -> Result<Arc<dyn SpillFile>> {
-        let (inner, keystream) = (self.0.create_tmp_file(description)?, Arc::new(Keystream::ephemeral()));
-        Ok(Arc::new(Encrypted { inner, keystream, written: Arc::default() }))
+        let keystream = self.is_encrypted.then(Keystream::ephemeral);
+        let shared = Arc::new(Shared { keystream, written: AtomicU64::new(0), size: TempFileSize::of_current() });
+        Ok(Arc::new(Wrapped { inner: self.disk.create_tmp_file(description)?, shared }))
     }
 }
 
 /// A file, or its writer.
-struct Encrypted<T> {
+struct Wrapped<T> {
     inner: T,
-    keystream: Arc<Keystream>,
-    written: Arc<AtomicU64>,
+    shared: Arc<Shared>,
 }
 
-impl SpillFile for Encrypted<Arc<dyn SpillFile>> {
+struct Shared {
+    keystream: Option<Keystream>,
+    written: AtomicU64,
+    size: TempFileSize,
+}
+
+impl SpillFile for Wrapped<Arc<dyn SpillFile>> {
+    fn path(&self) -> Option<&Path> {
+        self.inner.path().filter(|_| self.shared.keystream.is_none())
+    }
+
     fn size(&self) -> Option<u64> {
         self.inner.size()
     }
 
     fn read_stream(&self) -> Result<BoxStream<'static, Result<Bytes>>> {
-        let (keystream, mut offset) = (Arc::clone(&self.keystream), 0);
+        let (shared, mut offset) = (Arc::clone(&self.shared), 0);
         let decrypt = move |part: Bytes| {
+            let Some(keystream) = &shared.keystream else { return part };
             let mut part = Vec::from(part);
             keystream.apply(offset, &mut part);
             offset += part.len() as u64;
@@ -65,16 +83,19 @@ impl SpillFile for Encrypted<Arc<dyn SpillFile>> {
     }
 
     fn open_writer(&self) -> Result<Box<dyn SpillWriter>> {
-        let (keystream, written) = (Arc::clone(&self.keystream), Arc::clone(&self.written));
-        Ok(Box::new(Encrypted { inner: self.inner.open_writer()?, keystream, written }))
+        Ok(Box::new(Wrapped { inner: self.inner.open_writer()?, shared: Arc::clone(&self.shared) }))
     }
 }
 
-impl Write for Encrypted<Box<dyn SpillWriter>> {
+impl Write for Wrapped<Box<dyn SpillWriter>> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let mut encrypted = bytes.to_vec();
-        self.keystream.apply(self.written.fetch_add(bytes.len() as u64, Ordering::Relaxed), &mut encrypted);
-        self.inner.write_all(&encrypted).map(|()| bytes.len())
+        let Shared { keystream, written, size } = &*self.shared;
+        size.grow(bytes.len()).map_err(io::Error::other)?;
+        let mut stored = Cow::Borrowed(bytes);
+        if let Some(keystream) = keystream {
+            keystream.apply(written.fetch_add(bytes.len() as u64, Ordering::Relaxed), stored.to_mut());
+        }
+        self.inner.write_all(&stored).map(|()| bytes.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -82,7 +103,7 @@ impl Write for Encrypted<Box<dyn SpillWriter>> {
     }
 }
 
-impl SpillWriter for Encrypted<Box<dyn SpillWriter>> {
+impl SpillWriter for Wrapped<Box<dyn SpillWriter>> {
     fn finish(&mut self) -> Result<()> {
         self.inner.finish()
     }

@@ -3,7 +3,7 @@
 //! A fragment is decoded, its spans are made readable at the snapshot as for a scan, and then it runs on a
 //! thread for blocking work, which it gives back while it waits for its reader: reading, filtering and aggregating happen
 //! without handing rows between tasks. Batches leave through a bounded channel, so a slow reader holds the scan back;
-//! a reader that goes away ends it. The rows are read from one view of the storage: who leads the shard meanwhile
+//! a reader that goes away ends it, also within a function. The rows are read from one view of the storage: who leads the shard meanwhile
 //! does not matter.
 //!
 //! Does not: retry (the executor does); change anything.
@@ -32,6 +32,7 @@ use fragment::{
     decode_fragment, from_datafusion, fuse,
 };
 use futures::{StreamExt, TryStreamExt, stream};
+use governor::{CancellationGuard, Meter};
 use proto::{ShardId, Timestamp, TxnId, kv};
 use sql_error::{SqlError, SqlResult};
 use storage::Span;
@@ -102,7 +103,8 @@ async fn start(node: Node, request: kv::Fragment) -> Result<FragmentStream, Frag
     let (since, span) = (Instant::now(), crate::traced::span(&header, || "fragment"));
     let (sender, receiver) = mpsc::channel(BATCHES_AHEAD);
     let source = ShardSource::new(sender.clone(), environment.exchange.get().cloned());
-    let context = node.fragment_task(request.batch_rows as usize)?;
+    let meter = Meter::new(request.workload.unwrap_or_default());
+    let context = meter.enter(|| node.fragment_task(request.batch_rows as usize))?;
     let has_small_batches = context.session_config().batch_size() < SEGMENT_ROWS;
     let plan = decode_fragment(&request.plan, Arc::new(source.clone()))?;
     // Batches are small where expressions make wide values, so these must not be computed for a whole segment.
@@ -132,14 +134,16 @@ async fn start(node: Node, request: kv::Fragment) -> Result<FragmentStream, Frag
         source.fill(leaf, reader, run::is_resumable(&plan));
     }
     let run = Run { plan, context, source, sender, time: since.elapsed() };
-    pooled::spawn(environment.fragment_threads.get().cloned().unwrap_or_else(Handle::current), async move {
+    let guard = CancellationGuard::default();
+    let running = meter.run(guard.cancellation().clone(), async move {
         run.run().await;
         drop(span);
     });
-    Ok(stream::unfold(Some(receiver), |receiver| async move {
-        let mut receiver = receiver?;
+    pooled::spawn(environment.fragment_threads.get().cloned().unwrap_or_else(Handle::current), running);
+    Ok(stream::unfold(Some((receiver, guard)), |reader| async move {
+        let (mut receiver, guard) = reader?;
         match receiver.recv().await {
-            Some(Ok(part @ FragmentPart::Rows(_))) => Some((Ok(part), Some(receiver))),
+            Some(Ok(part @ FragmentPart::Rows(_))) => Some((Ok(part), Some((receiver, guard)))),
             Some(last) => Some((last, None)),
             None => Some((Err(SqlError::internal("a fragment ended too early").into()), None)),
         }

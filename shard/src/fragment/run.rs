@@ -99,6 +99,8 @@ impl Run {
         let mut left = limit.unwrap_or(usize::MAX);
         let mut waiting = Waiting::default();
         for run in 1.. {
+            // A filter that passes no row would otherwise keep this from ever waiting.
+            fragment::check_interrupt().map_err(|error| Stop::Failed(error.into()))?;
             let mut rows = Waiting::default();
             let mut batches = plan.execute(0, Arc::clone(&self.context))?;
             while let Some(batch) = batches.next().await {

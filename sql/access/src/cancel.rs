@@ -19,7 +19,7 @@ use parking_lot::Mutex;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::interrupt::{self, Interrupt};
 
-use crate::handover::{blocking, is_long, keep_thread};
+use crate::handover::{blocking, is_long};
 
 /// Cancels the statement a session is running. Cheap to clone; may outlive the session.
 #[derive(Clone, Debug, Default)]
@@ -44,8 +44,15 @@ struct State {
 
 impl Interrupt for State {
     fn ended(&self) -> SqlResult<()> {
-        keep_thread();
-        self.check_ended()
+        if self.committing.load(Ordering::Relaxed) {
+            governor::keep_thread();
+            return Ok(());
+        }
+        governor::checkpoint(|| self.check_ended())
+    }
+
+    fn reserve(&self, bytes: usize) -> SqlResult<()> {
+        governor::check_memory(bytes)
     }
 }
 

@@ -112,9 +112,9 @@ pub fn advisory_key(database: Oid, class: u32, object: u32, kind: u32) -> Bytes 
     key(ADVISORY, &[database.0, kind, class, object])
 }
 
-/// A place for a session of a role whose sessions are limited. There is never a value.
-pub fn seat_key(role: Oid, number: u32) -> Bytes {
-    key(SEATS, &[role.0, number])
+/// A place for a session of a role or a database whose sessions are limited. There is never a value.
+pub fn seat_key(object: Oid, number: u32) -> Bytes {
+    key(SEATS, &[object.0, number])
 }
 
 /// The row of a prepared transaction. A zero ends the identifier, which has none: no key may begin with the whole of another one,

@@ -41,7 +41,7 @@ impl Changes<'_> {
         }
         let mut database = DatabaseDescriptor::new(self.new_oid().await?, name.to_owned(), owner.oid);
         database.first_free_id = source.first_free_id;
-        apply(&mut database, options);
+        apply(&mut database, options, self.store.client())?;
         set_locale(&mut database, options, &source)?;
         if database.collator() != source.collator()
             && crate::copy_database::has_objects(&self.store.catalog().get(source.oid).await?.catalog)
@@ -100,7 +100,7 @@ impl Changes<'_> {
                 self.wait_for_others(database.oid, || format!("database \"{name}\"")).await?;
                 database.name.clone_from(new_name);
             }
-            DatabaseChange::Options(options) => apply(&mut database, options),
+            DatabaseChange::Options(options) => apply(&mut database, options, self.store.client())?,
         }
         self.put(Descriptor::Database(Arc::new(database)))
     }
@@ -215,9 +215,17 @@ fn is_worker(pid: i32) -> bool {
     pid % (1 << SESSION_BITS) >= (1 << SESSION_BITS) - WORKER_IDS
 }
 
-fn apply(database: &mut DatabaseDescriptor, options: &DatabaseOptions) {
+fn apply(database: &mut DatabaseDescriptor, options: &DatabaseOptions, client: &kv::Client) -> SqlResult<()> {
     database.allow_connections = options.allow_connections.or(database.allow_connections);
     database.is_template = options.is_template.or(database.is_template);
+    if let Some(limit) = options.connection_limit {
+        database.connection_limit = crate::roles::connection_limit(limit)?;
+        if database.connection_limit.is_some() {
+            client
+                .require_version(proto::ClusterVersion::DATABASE_CONNECTION_LIMITS, "CONNECTION LIMIT of a database")?;
+        }
+    }
+    Ok(())
 }
 
 fn taken(name: &str) -> SqlError {

@@ -196,7 +196,7 @@ impl Draft {
 }
 
 /// `None` for -1, which is no limit.
-fn connection_limit(limit: i64) -> SqlResult<Option<u32>> {
+pub(crate) fn connection_limit(limit: i64) -> SqlResult<Option<u32>> {
     if limit == -1 {
         return Ok(None);
     }

@@ -24,7 +24,10 @@ impl Changes<'_> {
         }
         (routine.schema, routine.owner) = (schema.oid, self.draft.actor.role);
         routine.acl = self.draft.new_acl(DefaultScope::Functions, routine.owner, Some(schema.oid))?;
-        routine.settings.iter().try_for_each(|(name, value)| self.draft.check_stored_setting(name, Some(value)))?;
+        for (name, value) in &routine.settings {
+            self.draft.check_stored_setting(name, Some(value))?;
+            settings::check_not_of_pool(name)?;
+        }
         self.draft.check_leakproof(routine.leakproof)?;
         if routine.kind == RoutineKind::Aggregate {
             routine.depends_on.iter().try_for_each(|part| self.draft.check_may_call(*part))?;
@@ -154,6 +157,7 @@ impl Changes<'_> {
                 self.draft.check_leakproof(options.leakproof == Some(true))?;
                 for (name, value) in &options.settings {
                     self.draft.check_stored_setting(name, value.as_deref())?;
+                    settings::check_not_of_pool(name)?;
                 }
                 if options.reset_all {
                     routine.settings.retain(|(name, _)| self.draft.stays(name, None));

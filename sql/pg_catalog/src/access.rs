@@ -43,7 +43,7 @@ pub(crate) fn databases(source: &Source<'_>, rows: &mut Rows) {
             ("datistemplate", Datum::Bool(database.is_template())),
             ("datallowconn", Datum::Bool(database.allows_connections())),
             ("dathasloginevt", Datum::Bool(database.oid == source.database && has_login_trigger)),
-            ("datconnlimit", Datum::Int4(-1)),
+            ("datconnlimit", Datum::Int4(crate::roles::connection_limit(database.connection_limit))),
             ("dattablespace", Datum::Oid(1663)),
             ("datcollate", Datum::text(database.collate.as_deref().unwrap_or("C.UTF-8"))),
             ("datctype", Datum::text(database.ctype.as_deref().unwrap_or("C.UTF-8"))),

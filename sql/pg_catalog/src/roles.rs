@@ -60,7 +60,7 @@ pub(crate) fn roles(source: &Source<'_>, rows: &mut Rows, secrets: bool) {
             ("rolcanlogin", Datum::Bool(role.login)),
             ("rolreplication", Datum::Bool(role.replication || first)),
             ("rolbypassrls", Datum::Bool(role.bypass_rls || first)),
-            ("rolconnlimit", Datum::Int4(connection_limit(role))),
+            ("rolconnlimit", Datum::Int4(connection_limit(role.connection_limit))),
             ("rolpassword", password),
             ("rolvaliduntil", valid_until(role)),
             ("rolconfig", settings_of(role, Oid::INVALID)),
@@ -68,8 +68,8 @@ pub(crate) fn roles(source: &Source<'_>, rows: &mut Rows, secrets: bool) {
     }
 }
 
-fn connection_limit(role: &RoleDescriptor) -> i32 {
-    role.connection_limit.map_or(-1, |limit| i32::try_from(limit).unwrap_or(i32::MAX))
+pub(crate) fn connection_limit(limit: Option<u32>) -> i32 {
+    limit.map_or(-1, |limit| i32::try_from(limit).unwrap_or(i32::MAX))
 }
 
 fn valid_until(role: &RoleDescriptor) -> Datum {

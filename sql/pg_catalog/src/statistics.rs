@@ -99,7 +99,8 @@ pub fn wait_event(session: &SessionReport) -> Option<(&str, &str)> {
     match awaited_lock(session) {
         _ if session.state != "active" => Some(("Client", "ClientRead")),
         Some(kind) => Some(("Lock", kind)),
-        None => None,
+        None if session.admission_wait.is_empty() => None,
+        None => Some(("Admission", &session.admission_wait)),
     }
 }
 
@@ -196,6 +197,9 @@ pub(crate) fn nothing_counted(source: &Source<'_>, rows: &mut Rows) {
 /// The waits that `pg_stat_activity` can show.
 pub(crate) fn wait_events(rows: &mut Rows) {
     for (kind, event, awaited) in [
+        ("Admission", "Processor", "a turn on the processors"),
+        ("Admission", "QueryQueue", "a place among the node's running queries"),
+        ("Admission", "StatementLimit", "a place among the running statements of its role or database"),
         ("Client", "ClientRead", "the client's next message"),
         ("Lock", "advisory", "an advisory lock"),
         ("Lock", "object", "a lock on an object other than a relation"),

@@ -24,6 +24,7 @@ use datafusion::{
     prelude::SessionConfig,
 };
 use futures::{Stream, StreamExt, stream};
+use governor::CancellationGuard;
 use plan::limits::THREAD_STACK_BYTES;
 use sql_error::{SqlError, SqlResult};
 use tokio::{
@@ -31,7 +32,6 @@ use tokio::{
     sync::Notify,
     time::Instant,
 };
-use types::interrupt;
 
 use crate::{context::failed, operators::has_effects_by_row};
 
@@ -40,6 +40,9 @@ const SHORT: Duration = Duration::from_millis(20);
 
 /// Beside a busy thread of transactions, one of long queries gets a sixth of a core. Less would let other programs starve it.
 const NICENESS: i32 = 7;
+/// Each task or fragment that waits for its turn in the middle of a function keeps a thread. Were there none left, one role's would
+/// keep out those of all others.
+const BLOCKING_THREADS_MAX: usize = 8192;
 /// Batches that it gives ahead of its reader from then on.
 const AHEAD: usize = 1;
 
@@ -54,6 +57,7 @@ impl Computing {
         }
         let mut builder = Builder::new_multi_thread();
         builder.enable_all().worker_threads(threads).thread_name("sharddb-query").thread_stack_size(THREAD_STACK_BYTES);
+        builder.max_blocking_threads(BLOCKING_THREADS_MAX);
         // Elsewhere the priority is that of the whole process. If it cannot be lowered, queries only compete as equals.
         if cfg!(target_os = "linux")
             && let Ok(usual) = rustix::process::getpriority_process(None)
@@ -99,14 +103,22 @@ impl Pace {
 
 /// Starts a plan, which moves if it takes long.
 pub(crate) fn start(plan: Arc<dyn ExecutionPlan>, task: &Arc<TaskContext>) -> SqlResult<SendableRecordBatchStream> {
-    let run = |plan| execute_stream(plan, Arc::clone(task)).map_err(failed);
     let pace = Pace::of(&plan);
-    if !is_parallel(&plan) {
-        return Ok(apart(run(plan)?, pace, task));
-    }
-    let computing = Computing::of(task.session_config());
-    let _there = computing.enter();
-    Ok(Apart::after(Duration::ZERO, run(plan)?, pace, task))
+    let computing = is_parallel(&plan).then(|| Computing::of(task.session_config()));
+    let _there = computing.as_ref().map(Handle::enter);
+    let time = if computing.is_some() { Duration::ZERO } else { SHORT };
+    cancellable(|| Ok(Apart::after(time, execute_stream(plan, Arc::clone(task)).map_err(failed)?, pace, task)))
+}
+
+/// The rows of a whole query, whose tasks end when they are dropped, also in the middle of a function.
+pub(crate) fn cancellable(
+    start: impl FnOnce() -> SqlResult<SendableRecordBatchStream>,
+) -> SqlResult<SendableRecordBatchStream> {
+    let guard = CancellationGuard::default();
+    let mut rows = guard.cancellation().enter(start)?;
+    let schema = rows.schema();
+    let batches = stream::poll_fn(move |context| guard.cancellation().enter(|| rows.poll_next_unpin(context)));
+    Ok(Box::pin(RecordBatchStreamAdapter::new(schema, batches)))
 }
 
 /// Has rows move if they take long.
@@ -142,11 +154,7 @@ impl Apart {
 /// The same rows, computed elsewhere in the name of the statement that computes now. Dropping them ends that.
 fn moved(mut rows: SendableRecordBatchStream, there: &Handle) -> SendableRecordBatchStream {
     let mut receiver = RecordBatchReceiverStream::builder(rows.schema(), AHEAD);
-    let (sender, statement) = (receiver.tx(), interrupt::current());
-    let mut rows = stream::poll_fn(move |context| match &statement {
-        Some(statement) => interrupt::watched(statement, || rows.poll_next_unpin(context)),
-        None => rows.poll_next_unpin(context),
-    });
+    let sender = receiver.tx();
     let hand_over = async move {
         while let Some(batch) = rows.next().await {
             let is_last = batch.is_err();

@@ -138,7 +138,7 @@ impl Counting<'_> {
 impl QueryEngine {
     /// Sets up memory, disk and threads.
     pub fn new(client: kv::Client, fragments: Arc<dyn FragmentTransport>, options: &QueryOptions) -> SqlResult<Self> {
-        crate::spawned_tasks::count_round_trips();
+        crate::spawned_tasks::attach_to_statements();
         let memory = QueryMemory::new(options.memory_bytes, options.spill_directory.as_ref())?;
         let parallelism = options.parallelism.max(1);
         let config = memory
@@ -294,6 +294,8 @@ pub(crate) struct Statement {
     pub columnar: Option<bool>,
     /// For the headers of its fragments, which other tasks send.
     pub trace_parent: Bytes,
+    /// Whom they count for at the shards.
+    pub workload: Option<wire::Workload>,
     traffic: Traffic,
     routines: Option<mpsc::Sender<RoutineRequest>>,
 }
@@ -385,6 +387,7 @@ impl Statement {
             view,
             columnar: context.columnar,
             trace_parent: telemetry::trace::current().map(|parent| parent.encode()).unwrap_or_default(),
+            workload: governor::current().map(|meter| meter.workload()),
             traffic: Traffic::default(),
             routines: context.routines.clone(),
         })
@@ -395,7 +398,8 @@ impl Statement {
         let (task, queries) = (queries.memory.task(queries.config.clone()), Arc::clone(queries));
         let trace_parent = telemetry::trace::current().map(|parent| parent.encode()).unwrap_or_default();
         let (virtuals, columnar, traffic, routines) = Default::default();
-        Arc::new(Self { queries, eval, virtuals, task, view, columnar, trace_parent, traffic, routines })
+        let workload = governor::current().map(|meter| meter.workload());
+        Arc::new(Self { queries, eval, virtuals, task, view, columnar, trace_parent, workload, traffic, routines })
     }
 
     /// Has the session compute expressions that call routines.

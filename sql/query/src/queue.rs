@@ -1,14 +1,16 @@
-//! Admission of queries: some run at once, the others wait in the order in which they came.
+//! Admission of queries: some run at once, and the others of each role wait in the order in which they came.
 //!
-//! Without it a thousand queries would share the processor and the memory for sorts, all of them slow and many failing, and
-//! statements by key would wait behind each of them.
+//! Without it a thousand queries would share the memory for sorts, all of them slow and many failing.
 //!
-//! # Invariant
-//! Nobody waits for good, whatever the running queries wait for: one that has had its place for [`PLACE_TIME`] goes on without
-//! it once somebody else needs it.
+//! # Invariants
+//! * A role never waits for other roles while it has less than an equal part of the places, or none. So more queries run than there
+//!   are places, until those of the roles that have more than their part have ended.
+//! * Nobody waits for good, whatever the running queries wait for: one that has had its place for [`PLACE_TIME`] goes on without
+//!   it once another of its role needs it.
 
 use std::{
     collections::BTreeMap,
+    pin::pin,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -16,6 +18,7 @@ use std::{
     time::Duration,
 };
 
+use governor::WaitEvent;
 use parking_lot::Mutex;
 use tokio::{
     sync::Notify,
@@ -30,19 +33,30 @@ const PLACE_TIME: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub struct Queue {
     places: usize,
-    /// When each running query began, by its number. Numbers ascend.
-    running: Mutex<BTreeMap<u64, Instant>>,
-    /// Held by whoever is next, with how many have come in. Its waiters are served in order.
-    front: tokio::sync::Mutex<u64>,
+    /// The roles that have running or waiting queries, by their OIDs.
+    roles: Mutex<BTreeMap<u32, Role>>,
+    /// Queries that have come.
+    arrivals: AtomicU64,
     /// A query has left.
     left: Notify,
     waiting: AtomicU64,
 }
 
-/// A place among the running queries, free again when this is dropped.
+#[derive(Debug, Default)]
+struct Role {
+    /// When each running query began, by its number. Numbers ascend.
+    running: BTreeMap<u64, Instant>,
+    /// Held by whoever is next. Its waiters are served in order.
+    front: Arc<tokio::sync::Mutex<()>>,
+    /// Its queries that wait or run, with a place or without.
+    queries: usize,
+}
+
+/// A place among the running queries, or the wait for one. It is free again when this is dropped.
 #[derive(Debug)]
 pub struct Place {
     queue: Arc<Queue>,
+    role: u32,
     number: u64,
 }
 
@@ -51,27 +65,44 @@ struct Waiting<'q>(&'q AtomicU64);
 
 impl Queue {
     pub(crate) fn new(places: usize) -> Arc<Self> {
-        let (running, front, left, waiting) = Default::default();
-        Arc::new(Self { places: places.max(1), running, front, left, waiting })
+        let (roles, arrivals, left, waiting) = Default::default();
+        Arc::new(Self { places: places.max(1), roles, arrivals, left, waiting })
     }
 
-    /// Waits for a place.
+    /// Waits for a place for the running statement.
     pub(crate) async fn enter(self: &Arc<Self>) -> Place {
+        let meter = governor::current();
+        let _shown = meter.as_ref().map(|meter| meter.wait_for(WaitEvent::QueryQueue));
+        self.enter_as(meter.map_or(0, |meter| meter.role())).await
+    }
+
+    async fn enter_as(self: &Arc<Self>, role: u32) -> Place {
         self.waiting.fetch_add(1, Ordering::Relaxed);
         let _waiting = Waiting(&self.waiting);
-        let mut number = self.front.lock().await;
-        *number += 1;
-        while let Err(overdue) = self.take(*number) {
+        let front = {
+            let mut roles = self.roles.lock();
+            let own = roles.entry(role).or_default();
+            own.queries += 1;
+            Arc::clone(&own.front)
+        };
+        let place = Place { queue: Arc::clone(self), role, number: self.arrivals.fetch_add(1, Ordering::Relaxed) };
+        let _front = front.lock().await;
+        loop {
+            let left = pin!(self.left.notified());
+            let Err(overdue) = self.take(&place) else { return place };
             // Either way there may be a place now.
-            let _ = timeout_at(overdue, self.left.notified()).await;
+            let _ = timeout_at(overdue, left).await;
         }
-        Place { queue: Arc::clone(self), number: *number }
     }
 
     /// Takes a place, or answers when there is one at the latest.
-    fn take(&self, number: u64) -> Result<(), Instant> {
-        let (mut running, now) = (self.running.lock(), Instant::now());
-        if running.len() >= self.places
+    fn take(&self, place: &Place) -> Result<(), Instant> {
+        let (mut roles, now) = (self.roles.lock(), Instant::now());
+        let is_full = roles.values().map(|role| role.running.len()).sum::<usize>() >= self.places;
+        let part = self.places / roles.len();
+        let running = &mut roles.get_mut(&place.role).expect("a role is known while it has a query").running;
+        if is_full
+            && running.len() >= part
             && let Some(oldest) = running.first_entry()
         {
             let overdue = *oldest.get() + PLACE_TIME;
@@ -80,7 +111,7 @@ impl Queue {
             }
             oldest.remove();
         }
-        running.insert(number, now);
+        running.insert(place.number, now);
         Ok(())
     }
 
@@ -92,8 +123,15 @@ impl Queue {
 
 impl Drop for Place {
     fn drop(&mut self) {
-        self.queue.running.lock().remove(&self.number);
-        self.queue.left.notify_one();
+        let mut roles = self.queue.roles.lock();
+        let role = roles.get_mut(&self.role).expect("a role is known while it has a query");
+        role.running.remove(&self.number);
+        role.queries -= 1;
+        if role.queries == 0 {
+            roles.remove(&self.role);
+        }
+        drop(roles);
+        self.queue.left.notify_waiters();
     }
 }
 
@@ -120,7 +158,20 @@ mod tests {
         let third = third.await;
         assert_eq!(queue.waiting(), 1);
         drop(third);
-        assert_eq!(fourth.await.number, 4);
+        assert_eq!(fourth.await.number, 3);
+    }
+
+    #[tokio::test]
+    async fn a_role_gets_its_part_at_once_and_the_others_give_theirs_back() {
+        let queue = Queue::new(4);
+        let enter = |role| queue.enter_as(role).now_or_never();
+        let mut first: Vec<Place> = std::iter::from_fn(|| enter(1)).collect();
+        let second: Vec<Place> = std::iter::from_fn(|| enter(2)).collect();
+        assert_eq!((first.len(), second.len()), (4, 2));
+        first.truncate(2);
+        assert!(enter(1).is_none() && enter(3).is_some());
+        drop(second);
+        assert!(enter(1).is_some());
     }
 
     #[tokio::test]
@@ -138,7 +189,12 @@ mod tests {
     async fn a_query_that_takes_long_goes_on_without_its_place() {
         let queue = Queue::new(1);
         let long = queue.enter().await;
-        queue.running.lock().values_mut().for_each(|began| *began -= PLACE_TIME);
+        queue
+            .roles
+            .lock()
+            .values_mut()
+            .flat_map(|role| role.running.values_mut())
+            .for_each(|began| *began -= PLACE_TIME);
         let _next = queue.enter().now_or_never().expect("the place is free");
         drop(long);
         assert!(queue.enter().now_or_never().is_none());

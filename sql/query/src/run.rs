@@ -24,7 +24,7 @@ use types::Datum;
 use crate::{
     Place, RunContext,
     batch_size::batch_rows,
-    compute_pool::{self, Pace},
+    compute_pool::{self, Pace, cancellable},
     context::{Statement, View, failed},
     explain::{Explained, Figure, Note, folds_hidden_values},
     first_rows,
@@ -99,11 +99,11 @@ pub(crate) fn execute(
     context: &RunContext,
 ) -> SqlResult<SendableRecordBatchStream> {
     match one_by_one(&plan).filter(|_| context.one_by_one) {
-        Some(plan) => execute_stream(plan, Arc::clone(&statement.task)).map_err(failed),
+        Some(plan) => cancellable(|| execute_stream(plan, Arc::clone(&statement.task)).map_err(failed)),
         None if context.one_by_one
             && let Some(rows) = sequential(&plan, statement) =>
         {
-            Ok(compute_pool::apart(rows, Pace::of(&plan), &statement.task))
+            cancellable(|| Ok(compute_pool::apart(rows, Pace::of(&plan), &statement.task)))
         }
         None => compute_pool::start(plan, &statement.task),
     }

@@ -13,7 +13,7 @@ use query::Place;
 use sql_error::SqlResult;
 use types::{Datum, Oid};
 
-use crate::CommandTag;
+use crate::{CommandTag, walk::weight};
 
 /// What a statement without a stream of COPY data answers.
 pub enum Executed {
@@ -169,6 +169,26 @@ impl RowStream {
         self
     }
 
+    /// Gives up its place among the running queries, since nobody asks for its rows yet.
+    pub(crate) fn leave_queue(&mut self) {
+        if let Source::Arrow { place, .. } = &mut self.source {
+            *place = None;
+        }
+    }
+
+    /// Bytes of the rows that are there and that nobody has counted.
+    pub(crate) fn ready_bytes(&self) -> usize {
+        let bytes = |batch: &RowBatch| match batch {
+            RowBatch::Datums(rows) => rows.iter().map(|row| weight(row)).sum(),
+            RowBatch::Arrow(batch) => fragment::batch_bytes(batch),
+        };
+        match &self.source {
+            Source::Ready(batch) => batch.iter().map(bytes).sum(),
+            Source::Collected(batches) => batches.iter().map(bytes).sum(),
+            Source::Kept { .. } | Source::Arrow { .. } => 0,
+        }
+    }
+
     /// The client wants no more rows for now; other statements may run meanwhile.
     pub fn suspend(&self) {
         if let Some((cancel, _)) = &self.guard {
@@ -225,7 +245,8 @@ impl RowStream {
                 Ok(None)
             }
             Err(error) => {
-                self.run = None;
+                // Its tasks end with it, also if a failed cursor or portal stays.
+                (self.source, self.run) = (Source::Ready(None), None);
                 self.finish();
                 Err(error)
             }

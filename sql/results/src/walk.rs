@@ -5,9 +5,10 @@
 
 use std::collections::VecDeque;
 
+use governor::HeldMemory;
 use plan::{FetchDirection, Field};
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::Datum;
+use types::{Datum, interrupt};
 
 use crate::RowStream;
 
@@ -26,6 +27,8 @@ pub struct Walk {
     /// Number of the first row that is kept.
     first: usize,
     bytes: usize,
+    /// These bytes, or before the first move those that the source has in memory.
+    memory: HeldMemory,
     place: usize,
     scroll: Option<bool>,
     /// Every row must be kept.
@@ -33,10 +36,13 @@ pub struct Walk {
 }
 
 impl Walk {
-    pub fn new(fields: Vec<Field>, source: RowStream, scroll: Option<bool>) -> Self {
-        let keeps_all = scroll == Some(true);
-        let kept = VecDeque::new();
-        Self { fields, source: Some(source), kept, first: 1, bytes: 0, place: 0, scroll, keeps_all }
+    /// # Errors
+    /// 53200 if the session may not keep the rows that the source has already.
+    pub fn new(fields: Vec<Field>, mut source: RowStream, scroll: Option<bool>) -> SqlResult<Self> {
+        source.leave_queue();
+        let (keeps_all, kept) = (scroll == Some(true), VecDeque::new());
+        let memory = HeldMemory::try_new(source.ready_bytes())?;
+        Ok(Self { fields, source: Some(source), kept, first: 1, bytes: 0, memory, place: 0, scroll, keeps_all })
     }
 
     /// Gives it rows, of which nobody has asked for any before.
@@ -56,9 +62,10 @@ impl Walk {
     }
 
     /// Adds rows to a walk whose source has none, before a move needs them.
-    pub fn extend(&mut self, rows: Vec<Vec<Datum>>) {
+    pub fn extend(&mut self, rows: Vec<Vec<Datum>>) -> SqlResult<()> {
         self.bytes += rows.iter().map(|row| weight(row)).sum::<usize>();
         self.kept.extend(rows);
+        self.memory.try_resize(self.bytes)
     }
 
     /// The row that the cursor stands on.
@@ -97,6 +104,7 @@ impl Walk {
             }
         };
         self.forget();
+        self.memory.shrink_to(self.bytes + self.source.as_ref().map_or(0, RowStream::ready_bytes));
         Ok(rows)
     }
 
@@ -125,6 +133,7 @@ impl Walk {
             if !self.keeps_all {
                 self.forget();
             }
+            self.memory.try_resize(self.bytes)?;
         }
         Ok(true)
     }
@@ -151,6 +160,7 @@ impl Walk {
                 self.place = self.end();
                 break;
             }
+            interrupt::check()?;
             self.place += 1;
             rows.extend(self.present().map(<[Datum]>::to_vec));
         }
@@ -165,6 +175,7 @@ impl Walk {
         self.check_back(target.max(1))?;
         let mut rows = Vec::with_capacity(self.place - target);
         while self.place > target {
+            interrupt::check()?;
             self.place -= 1;
             rows.extend(self.present().map(<[Datum]>::to_vec));
         }
@@ -203,7 +214,7 @@ impl Walk {
     }
 }
 
-fn weight(row: &[Datum]) -> usize {
+pub(crate) fn weight(row: &[Datum]) -> usize {
     size_of::<Vec<Datum>>() + row.iter().map(|value| size_of::<Datum>() + value.heap_bytes()).sum::<usize>()
 }
 
@@ -217,7 +228,7 @@ mod tests {
     fn walk(rows: i32, scroll: Option<bool>) -> Walk {
         let fields = vec![Field { name: "a".to_owned(), sql_type: SqlType::new(Oid::INT4), origin: (0, 0) }];
         let rows = (1..=rows).map(|number| vec![Datum::Int4(number)]).collect();
-        Walk::new(fields, RowStream::ready(rows, CommandTag::Select(0)), scroll)
+        Walk::new(fields, RowStream::ready(rows, CommandTag::Select(0)), scroll).expect("there is memory")
     }
 
     async fn numbers(walk: &mut Walk, direction: FetchDirection) -> Vec<i32> {

@@ -121,7 +121,13 @@ pub trait Cursors: Send {
     fn has_cursor(&self, name: &str) -> bool;
 
     /// Makes the rows of a query a cursor, with its name and text.
-    fn keep_cursor(&mut self, named: (&str, String), scroll: Option<bool>, fields: Arc<[Field]>, rows: RowStream);
+    fn keep_cursor(
+        &mut self,
+        named: (&str, String),
+        scroll: Option<bool>,
+        fields: Arc<[Field]>,
+        rows: RowStream,
+    ) -> SqlResult<()>;
 
     /// Has it outlast a COMMIT, since a loop reads it.
     fn pin_cursor(&mut self, name: &str);

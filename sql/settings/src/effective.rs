@@ -45,6 +45,8 @@ pub struct Effective {
     /// `sharddb.columnar`; `None` is `auto`.
     pub columnar: Option<bool>,
     pub tcp: TcpSettings,
+    /// `temp_file_limit`
+    pub temp_file_bytes: Option<u64>,
 }
 
 /// How a client that has vanished is noticed. 0 stands for the server's default.
@@ -94,6 +96,7 @@ impl Effective {
                 count: value("tcp_keepalives_count").parse().unwrap_or(0),
                 user_timeout_ms: value("tcp_user_timeout").parse().unwrap_or(0),
             },
+            temp_file_bytes: value("temp_file_limit").parse::<u64>().ok().map(|kilobytes| kilobytes << 10),
             lock_timeout_ms: value("lock_timeout").parse().unwrap_or(0),
             idle_in_transaction_timeout: millis("idle_in_transaction_session_timeout"),
             idle_session_timeout: millis("idle_session_timeout"),

@@ -31,6 +31,7 @@ impl Gate<'_> {
         if let Some(parameter) = parameter(name).filter(|parameter| parameter.context != Context::User) {
             let (_, user) = self.identities.names(settings, self.catalog);
             check_privilege(parameter, Rights::of(self.catalog, &user).is_superuser())?;
+            check_not_of_pool(name)?;
         }
         self.assign(settings, name, value, local)
     }
@@ -112,6 +113,13 @@ pub fn check_stored(name: &str, value: Option<&str>, superuser: bool) -> SqlResu
 /// Whether a parameter could take a value, whoever asks.
 pub fn check_value(name: &str, value: &str) -> SqlResult<()> {
     Settings::default().set(name, Some(value), false)
+}
+
+/// 55P02 for a limit of a role or a database.
+pub fn check_not_of_pool(name: &str) -> SqlResult<()> {
+    let Some(parameter) = parameter(name).filter(|parameter| parameter.pool) else { return Ok(()) };
+    let message = format!("parameter \"{}\" can be set only for a role or a database", parameter.name);
+    Err(SqlError::new(SqlState::CantChangeRuntimeParam, message).with_hint("Use ALTER ROLE or ALTER DATABASE."))
 }
 
 fn check_privilege(parameter: &Parameter, superuser: bool) -> SqlResult<()> {

@@ -18,7 +18,7 @@ mod value;
 
 pub(crate) use effective::Effective;
 pub use effective::{TcpSettings, isolation};
-pub use gate::{Gate, Saved, check_stored, check_value};
+pub use gate::{Gate, Saved, check_not_of_pool, check_stored, check_value};
 pub use hba::{AccessFile, FileRule};
 pub(crate) use registry::Context;
 pub use registry::{Kind, PRESENTED_VERSION, Parameter, cluster_value, parameter, parameters};

@@ -3,6 +3,7 @@
 //! Columns of `parameters.tsv`: name, type, unit, context, default, minimum, maximum, enum values, flag, description. The flag
 //! `fixed` marks parameters whose other values would change what statements mean: those are refused with 0A000
 //! instead of being ignored. `hidden` ones are left out of SHOW ALL. `cluster` ones have one value for all nodes.
+//! `pool` ones are limits that the sessions of a role or a database share.
 //! Only parameters that take effect or tell of the server have a description.
 
 use std::{collections::HashMap, sync::OnceLock};
@@ -79,6 +80,8 @@ pub struct Parameter {
     pub hidden: bool,
     /// One value for the whole cluster, kept by the meta group.
     pub cluster: bool,
+    /// A limit of a role or a database, which no session can set for itself.
+    pub pool: bool,
     /// As `pg_settings` has them.
     pub category: &'static str,
     pub description: &'static str,
@@ -134,7 +137,8 @@ fn parse_line(line: &'static str) -> Option<Parameter> {
         _ => Kind::String,
     };
     let context = Context::parse(context);
-    let [fixed, hidden, cluster] = ["fixed", "hidden", "cluster"].map(|name| flag.split(',').any(|flag| flag == name));
+    let [fixed, hidden, cluster, pool] =
+        ["fixed", "hidden", "cluster", "pool"].map(|name| flag.split(',').any(|flag| flag == name));
     let (category, description) = match (next(), context) {
         ("", _) if fixed => ("Compatibility", "A parameter of PostgreSQL that can only have its default here."),
         ("", _) => ("Compatibility", "A parameter of PostgreSQL that has no effect here."),
@@ -142,7 +146,7 @@ fn parse_line(line: &'static str) -> Option<Parameter> {
         (text, Context::User | Context::Superuser) => ("Session", text),
         (text, _) => ("Node", text),
     };
-    Some(Parameter { name, kind, unit, context, default, fixed, hidden, cluster, category, description })
+    Some(Parameter { name, kind, unit, context, default, fixed, hidden, cluster, pool, category, description })
 }
 
 /// Every parameter, sorted by name.

@@ -6,7 +6,10 @@
 use std::{
     cell::{Cell, RefCell},
     fmt::Debug,
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    },
 };
 
 use sql_error::SqlResult;
@@ -15,14 +18,29 @@ use sql_error::SqlResult;
 pub trait Interrupt: Debug + Send + Sync {
     /// Fails once it should end.
     fn ended(&self) -> SqlResult<()>;
+
+    /// Fails unless it may allocate so many more bytes.
+    fn reserve(&self, _bytes: usize) -> SqlResult<()> {
+        Ok(())
+    }
 }
 
 /// Of so many calls of [`check`] one asks: loops turn in far less than a microsecond.
 const SAMPLE: u32 = 256;
 
+/// Values of less are made without asking.
+const LARGE_BYTES: usize = 256 << 10;
+
+/// How many copies of a value there are at once on its way to a client: in a batch and in the output, too.
+const COPIES: usize = 3;
+
+/// Rises when every thread should ask at its next call of [`check`], for loops that turn slowly or allocate much.
+static EPOCH: AtomicU32 = AtomicU32::new(0);
+
 thread_local! {
     static CURRENT: RefCell<Option<Arc<dyn Interrupt>>> = const { RefCell::new(None) };
     static CALLS: Cell<u32> = const { Cell::new(0) };
+    static SEEN_EPOCH: Cell<u32> = const { Cell::new(0) };
     static TURN: Cell<u64> = const { Cell::new(0) };
 }
 
@@ -37,8 +55,10 @@ impl Drop for Before {
 
 /// Computes something for a statement.
 pub fn watched<T>(by: &Arc<dyn Interrupt>, work: impl FnOnce() -> T) -> T {
-    let _before = Before(CURRENT.replace(Some(Arc::clone(by))));
-    TURN.set(turn().wrapping_add(1));
+    let before = Before(CURRENT.replace(Some(Arc::clone(by))));
+    if before.0.is_none() {
+        TURN.set(turn().wrapping_add(1));
+    }
     work()
 }
 
@@ -47,22 +67,37 @@ pub fn turn() -> u64 {
     TURN.get()
 }
 
-/// Who is asked now, for work that goes on in another task.
-pub fn current() -> Option<Arc<dyn Interrupt>> {
+fn current() -> Option<Arc<dyn Interrupt>> {
     CURRENT.with_borrow(Clone::clone)
 }
 
 /// Fails if the statement should end.
 #[inline]
 pub fn check() -> SqlResult<()> {
-    let calls = CALLS.get().wrapping_add(1);
+    let (calls, epoch) = (CALLS.get().wrapping_add(1), EPOCH.load(Ordering::Relaxed));
     CALLS.set(calls);
-    if calls.is_multiple_of(SAMPLE) { check_now() } else { Ok(()) }
+    if calls.is_multiple_of(SAMPLE) || SEEN_EPOCH.get() != epoch { check_now() } else { Ok(()) }
 }
 
-/// The same for loops that turn slowly.
+/// The same without sampling.
 pub fn check_now() -> SqlResult<()> {
+    SEEN_EPOCH.set(EPOCH.load(Ordering::Relaxed));
     current().map_or(Ok(()), |current| current.ended())
+}
+
+/// Has the next call of [`check`] ask, on every thread. It does not allocate.
+pub fn check_soon() {
+    EPOCH.fetch_add(1, Ordering::Relaxed);
+}
+
+/// Fails with 53200 unless there is room for a value of so many bytes. Functions whose result may be far larger than their
+/// arguments ask before they make it.
+#[inline]
+pub fn reserve(bytes: usize) -> SqlResult<()> {
+    if bytes < LARGE_BYTES {
+        return Ok(());
+    }
+    current().map_or(Ok(()), |current| current.reserve(bytes.saturating_mul(COPIES)))
 }
 
 #[cfg(test)]

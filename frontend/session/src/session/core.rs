@@ -13,6 +13,7 @@ use dml::ActionPlans;
 use executable::Plan;
 use functions::{EvalContext, ObjectNames};
 use futures::future::BoxFuture;
+use governor::{HeldMemory, Meter};
 use proto::Timestamp;
 use settings::Shortcuts;
 use settings::{Gate, Settings, TcpSettings, identity::Identities, named_configuration, parameters};
@@ -27,10 +28,11 @@ use crate::{
         commit::{temporary::Temporary, timeout::TransactionTimer},
         environment::{advisory::AdvisoryLocks, host::SessionHost, notice::cut_name},
         execute::{
-            admission::{check_may_connect, open_database, take_connection_slot},
+            admission::{check_may_connect, open_database, take_connection_slots},
             audit::Auditor,
             cursors::Cursor,
             deferred_inserts::InsertQueue,
+            limits::SessionLimits,
         },
         prepare::{new_statistics, prepared::Source},
         routines::Routines,
@@ -89,7 +91,7 @@ pub struct Session {
     pub transaction_timer: TransactionTimer,
     pub(super) notices: Vec<Notice>,
     /// Statements of PREPARE.
-    pub(super) prepared: ahash::AHashMap<String, Arc<Prepared>>,
+    pub(super) prepared: ahash::AHashMap<String, (Arc<Prepared>, HeldMemory)>,
     pub(super) cursors: HashMap<String, Cursor>,
     /// What the parts of a running statement see of the transaction's own writes, when they change data themselves.
     pub(super) frozen: Option<Arc<query::Frozen>>,
@@ -102,7 +104,7 @@ pub struct Session {
     /// The index that the running statement builds while others write.
     pub(super) building: Option<Building>,
     pub(super) activity: Entered,
-    /// Its place among the sessions that the role may have.
+    /// Its place among the sessions that the role and the database may have.
     _connection_slot: Option<kv::Txn>,
     /// A query that may be a little old reads at this timestamp at least.
     pub(super) stale_since: Timestamp,
@@ -128,6 +130,7 @@ pub(crate) struct SessionState {
     /// Where names were looked up before a transaction of the past.
     pub(super) present: Arc<Snapshot>,
     environment: Environment,
+    pub(super) limits: SessionLimits,
     pub(super) clock: super::statement_clock::StatementClock,
     /// Typed settings as the frontend asks for them.
     pub(super) format: FormatSettings,
@@ -190,16 +193,17 @@ impl Session {
             SqlError::new(SqlState::InvalidAuthorizationSpecification, message)
         })?;
         let has_client = worker.is_none();
-        let slot = if has_client { take_connection_slot(&engine, &role).await? } else { None };
         let database = open_database(&engine, &start.database).await?;
         let snapshot = engine.catalog().get(database.oid).await?;
         if has_client {
             check_may_connect(&role, &database.name, &snapshot.catalog)?;
         }
+        let slot = if has_client { take_connection_slots(&engine, &role, &database).await? } else { None };
         let mut notices = Vec::new();
         let identities = if has_client { Identities::new(&role) } else { Identities::of_job(&role) };
         let gate = Gate { catalog: &snapshot.catalog, identities: &identities };
-        let settings = initial_settings(&engine, &start, &role, &database, gate, &mut notices)?;
+        let mut settings = initial_settings(&engine, &start, &role, &database, gate, &mut notices)?;
+        let limits = SessionLimits::new(role.oid, &snapshot, &mut settings);
         let cancel = CancelHandle::default();
         let format = settings.effective().format.clone();
         let advisory = AdvisoryLocks::new(database.oid, start.backend_pid);
@@ -210,7 +214,8 @@ impl Session {
         let eval = first_context(&start, &format, &host);
         let SessionStart { backend_pid: pid, client, encrypted, .. } = start;
         let identity = Identity { pid, database: database.oid, role: role.oid, client, encrypted };
-        let activity = engine.sessions().enter(Activity::new(&identity, micros_now(), &host, cancel.clone()));
+        let activity =
+            engine.sessions().enter(Activity::new(&identity, micros_now(), &host, cancel.clone(), &limits.meter));
         let environment = Environment::first(snapshot, eval);
         let (prepared, cursors) = Default::default();
         let (block, present) = (Block::None, Arc::clone(&environment.snapshot));
@@ -225,6 +230,7 @@ impl Session {
                 private: PrivateCatalog::default(),
                 present,
                 environment,
+                limits,
                 format,
             },
             leads_pipeline: false,
@@ -253,6 +259,16 @@ impl Session {
     /// What this session shares with others.
     pub fn engine(&self) -> &Engine {
         &self.state.engine
+    }
+
+    /// What counts its time and memory. Its task must run [under](governor::scope) that.
+    pub fn meter(&self) -> &Arc<Meter> {
+        &self.state.limits.meter
+    }
+
+    /// The client has the answers to all that it has sent.
+    pub fn note_ready(&self) {
+        self.meter().end_statement(self.state.is_in_transaction(), || self.state.host.advisory.holds_any());
     }
 
     /// Where it stands in its transaction block.
@@ -480,7 +496,8 @@ impl SessionState {
     pub(super) fn environment(&mut self, snapshot: &Arc<Snapshot>) -> (EvalContext, u64) {
         let environment = &mut self.environment;
         {
-            let settings = self.host.settings.lock();
+            let mut settings = self.host.settings.lock();
+            self.limits.follow(snapshot, &mut settings);
             let same = environment.generation == settings.generation() && Arc::ptr_eq(&environment.snapshot, snapshot);
             if !same {
                 environment.generation = settings.generation();

@@ -65,6 +65,15 @@ impl Grouping {
     }
 }
 
+/// Fails before too many grouping sets are made.
+fn check_sets(count: usize) -> SqlResult<()> {
+    if count > GROUPING_SET_LIMIT {
+        let message = format!("too many grouping sets present (maximum {GROUPING_SET_LIMIT})");
+        return Err(SqlError::new(SqlState::StatementTooComplex, message));
+    }
+    Ok(())
+}
+
 impl Binder<'_> {
     /// GROUP BY; `None` when there is none.
     pub(super) fn group_by(
@@ -83,17 +92,15 @@ impl Binder<'_> {
         let mut grouping = Grouping { sets: vec![Vec::new()], ..Grouping::default() };
         for tree in trees {
             let sets = self.grouping_sets(tree, items, scope, &mut grouping)?;
+            check_sets(grouping.sets.len() * sets.len())?;
             let mut product = Vec::with_capacity(grouping.sets.len() * sets.len());
             for before in &grouping.sets {
                 for set in &sets {
+                    types::interrupt::check()?;
                     let mut union = before.clone();
                     union.extend(set.iter().filter(|position| !before.contains(position)));
                     product.push(union);
                 }
-            }
-            if product.len() > GROUPING_SET_LIMIT {
-                let message = format!("too many grouping sets present (maximum {GROUPING_SET_LIMIT})");
-                return Err(SqlError::new(SqlState::StatementTooComplex, message));
             }
             grouping.sets = product;
         }
@@ -124,12 +131,14 @@ impl Binder<'_> {
                         }
                         members => all.push(self.grouping_set(members, items, scope, groups)?),
                     }
+                    check_sets(all.len())?;
                 }
                 Ok(all)
             }
             ast::Expr::Rollup(parts) => {
                 let parts = parts.iter().map(|part| self.grouping_set(part, items, scope, groups));
                 let parts: Vec<Vec<usize>> = parts.collect::<SqlResult<_>>()?;
+                check_sets(parts.len() + 1)?;
                 Ok((0..=parts.len()).rev().map(|length| parts[..length].concat()).collect())
             }
             ast::Expr::Cube(parts) => {
@@ -156,7 +165,15 @@ impl Binder<'_> {
         scope: &Scope<'_>,
         groups: &mut Grouping,
     ) -> SqlResult<Vec<usize>> {
-        members.iter().map(|member| self.group_expr(member, items, scope, groups)).collect()
+        let mut set = Vec::new();
+        for member in members {
+            let position = self.group_expr(member, items, scope, groups)?;
+            // CUBE copies a set thousands of times, so it must not grow with repetitions.
+            if !set.contains(&position) {
+                set.push(position);
+            }
+        }
+        Ok(set)
     }
 
     /// One expression: a column of the input, else an output column by name or number, else anything.

@@ -35,13 +35,13 @@ pub(crate) fn tokens(positions: &Positions<'_>) -> SqlResult<Vec<TokenWithSpan>>
     let text = positions.text();
     let place = Location { line: 1, column: 1 };
     let mut lexer = Lexer { text, at: 0, place, plain: string::Kind::Plain, positions };
+    // A token takes a hundred times the memory of its text, so too many are refused before any is kept.
+    if text.len() > TOKENS_MAX {
+        lexer.clone().check_count()?;
+    }
     // A token takes about five bytes.
     let mut tokens = Vec::with_capacity((text.len() / 5 + 1).min(TOKENS_AHEAD));
     while let Some(token) = lexer.next()? {
-        if tokens.len() == TOKENS_MAX {
-            let message = format!("query string has more than {TOKENS_MAX} tokens");
-            return Err(SqlError::new(SqlState::ProgramLimitExceeded, message).with_hint("Use COPY for many rows."));
-        }
         interrupt::check()?;
         tokens.push(token);
     }
@@ -68,6 +68,17 @@ impl<'t> Lexer<'t> {
 
     fn byte(&self, ahead: usize) -> Option<u8> {
         self.text.as_bytes().get(self.at + ahead).copied()
+    }
+
+    fn check_count(mut self) -> SqlResult<()> {
+        for _ in 0..=TOKENS_MAX {
+            interrupt::check()?;
+            if self.next()?.is_none() {
+                return Ok(());
+            }
+        }
+        let message = format!("query string has more than {TOKENS_MAX} tokens");
+        Err(SqlError::new(SqlState::ProgramLimitExceeded, message).with_hint("Use COPY for many rows."))
     }
 
     /// Goes on by some bytes.

@@ -86,6 +86,7 @@ pub(crate) fn take_as_of(statement: &mut Command, clause: &mut Option<String>) -
                     template: Some(template),
                     owner,
                     allow_connections: None,
+                    connection_limit: None,
                     is_template: None,
                     collate: None,
                     uses_icu: None,

@@ -77,16 +77,7 @@ fn options(cursor: &mut Cursor<'_>) -> SqlResult<DatabaseOptions> {
             "tablespace" => tablespace(cursor)?,
             "allow_connections" => options.allow_connections = Some(cursor.flag()),
             "is_template" => options.is_template = Some(cursor.flag()),
-            "connection limit" => match cursor.integer()? {
-                -1 => {}
-                0.. => return Err(SqlError::unsupported("CONNECTION LIMIT of a database")),
-                limit => {
-                    return Err(SqlError::new(
-                        SqlState::InvalidParameterValue,
-                        format!("invalid connection limit: {limit}"),
-                    ));
-                }
-            },
+            "connection limit" => options.connection_limit = Some(cursor.integer()?),
             "strategy" => {
                 let strategy = value(cursor)?.unwrap_or_default();
                 if !matches!(strategy.as_str(), "wal_log" | "file_copy") {

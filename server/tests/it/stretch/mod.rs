@@ -63,7 +63,7 @@ struct Seen {
 impl Server {
     async fn start() -> Self {
         let (directory, mut command) = (directory(), command());
-        command.args(start_arguments(&data(&directory))).env("TOKIO_WORKER_THREADS", "1");
+        command.args(start_arguments(&data(&directory))).env("SHARDDB_PROCESSORS", "1");
         let process = Process::spawn(command, directory);
         let other = client(&process).await;
         other.batch_execute(TABLE).await.expect("the table is made");

@@ -192,11 +192,7 @@ impl Rows {
             memory.resize(memory.size().min(batch.get_array_memory_size() + order.values().inner().capacity()));
             Ok((batch, order, memory))
         };
-        let statement = types::interrupt::current();
-        let sorting = SpawnedTask::spawn_blocking(move || match statement {
-            Some(statement) => types::interrupt::watched(&statement, sort),
-            None => sort(),
-        });
+        let sorting = SpawnedTask::spawn_blocking(sort);
         let (batch, order, memory) =
             sorting.join_unwind().await.map_err(|error| datafusion::common::exec_datafusion_err!("{error}"))??;
         let schema = batch.schema();

@@ -4,6 +4,7 @@ use std::io;
 
 use bytes::Bytes;
 use encryption::SpillDirectory;
+use governor::TempFileSize;
 use kv::{NewKey, Pacer, PackedKeys, SortedRuns, TaskAttempt};
 use sql_error::{SqlError, SqlResult, SqlState};
 
@@ -69,6 +70,7 @@ pub struct Filling<'a> {
     pacer: Pacer,
     sorted_bytes_max: usize,
     spill_directory: Option<&'a SpillDirectory>,
+    file_size: TempFileSize,
 }
 
 impl<'a> Filling<'a> {
@@ -77,7 +79,8 @@ impl<'a> Filling<'a> {
     pub fn new(query_bytes: usize, spill_directory: Option<&'a SpillDirectory>) -> Self {
         let sorted_bytes_max = (query_bytes / 2).clamp(LOADED_BYTES, SORTED_BYTES_MAX);
         let (ascending, gathered, sorted, pacer) = Default::default();
-        Self { ascending, last_row: Some(Vec::new()), gathered, sorted, pacer, sorted_bytes_max, spill_directory }
+        let (last_row, file_size) = (Some(Vec::new()), TempFileSize::of_current());
+        Self { ascending, last_row, gathered, sorted, pacer, sorted_bytes_max, spill_directory, file_size }
     }
 
     /// Takes an entry.
@@ -117,8 +120,14 @@ impl<'a> Filling<'a> {
         let files_max = FILES_MAX * self.sorted_bytes_max / SORTED_BYTES_MAX;
         match self.spill_directory.filter(|_| self.sorted.files() < files_max) {
             _ if self.sorted.bytes() < self.sorted_bytes_max => Ok(()),
-            Some(directory) => blocking(|| self.sorted.spill(directory.create()?)).map_err(failed),
-            None => self.write_sorted(sink).await,
+            Some(directory) if self.file_size.grow(self.sorted.bytes()).is_ok() => {
+                blocking(|| self.sorted.spill(directory.create()?)).map_err(failed)
+            }
+            // Writing them needs no file, so `temp_file_limit` only makes the build slower.
+            _ => {
+                self.file_size = TempFileSize::of_current();
+                self.write_sorted(sink).await
+            }
         }
     }
 

@@ -145,7 +145,7 @@ impl Planner<'_, '_> {
         let (former, mut renumbering) = (database.oid, self.renumbering_of(&catalog).await?);
         if owner.is_some() {
             (database.acl, database.settings, database.is_template, database.allow_connections) = Default::default();
-            database.owner = Oid::INVALID;
+            (database.owner, database.connection_limit) = (Oid::INVALID, None);
         }
         if let Descriptor::Database(renumbered) =
             self.renumbered(&Descriptor::Database(database.clone().into()), &mut renumbering)?

@@ -13,6 +13,7 @@ mod hstore;
 mod hstore_make;
 mod intarray;
 mod isn;
+mod iterated_hashes;
 mod ltree;
 pub mod members;
 mod openpgp;

@@ -1,11 +1,10 @@
 //! pgcrypto's password hashing: `crypt` and `gen_salt`.
 
-use std::{sync::mpsc, thread, time::Duration};
-
-use crypt3_rs::crypt::{bcrypt, bsdi, md5, unix};
+use crypt3_rs::crypt::{bsdi, unix};
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::{Oid, interrupt};
+use types::Oid;
 
+use super::iterated_hashes::{bcrypt, md5_crypt};
 use crate::{
     Function,
     table::function,
@@ -15,17 +14,14 @@ use crate::{
 const T: Oid = Oid::TEXT;
 
 /// The digits of salts and counts, in the order of their values. Bcrypt has the same in another order.
-const DIGITS: &[u8; 64] = b"./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+pub(super) const DIGITS: &[u8; 64] = b"./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 /// Those that can end a bcrypt salt, whose last digit has only two bits.
 const LAST_BCRYPT_DIGITS: &[u8] = b".Oeu";
 
-/// A hash cannot be stopped midway, so its work is bounded: each of these takes a few seconds.
+/// Bounds on the work of a hash. One by DES cannot be stopped midway.
 const BCRYPT_COST_MAX: i32 = 16;
 const XDES_ROUNDS_MAX: i32 = 1 << 20;
 const PASSWORD_BYTES_MAX: usize = 1 << 20;
-
-/// Between two calls that let other sessions have this thread's tasks.
-const POLL: Duration = Duration::from_millis(5);
 
 fn invalid(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::InvalidParameterValue, message)
@@ -83,14 +79,14 @@ fn check_work(salt: &str) -> SqlResult<()> {
 
 /// By the algorithm that the salt names; `None` for a salt that it does not take.
 #[allow(deprecated, reason = "the weak algorithms are there for hashes that were made with them")]
-fn hash(password: &str, salt: &str) -> Option<String> {
+fn hash(password: &str, salt: &str) -> SqlResult<Option<String>> {
     let hashed = match salt.as_bytes() {
-        [b'$', b'2', ..] => bcrypt::hash_with(salt, password),
-        [b'$', ..] => md5::hash_with(salt, password),
+        [b'$', b'2', ..] => return bcrypt(password, salt),
+        [b'$', ..] => return md5_crypt(password, salt),
         [b'_', ..] => bsdi::hash_with(salt, password),
         _ => unix::hash_with(salt, password),
     };
-    Some(hashed.ok()?.as_str().to_owned())
+    Ok(hashed.ok().map(|hashed| hashed.as_str().to_owned()))
 }
 
 fn crypt(password: &str, salt: &str) -> SqlResult<String> {
@@ -101,21 +97,7 @@ fn crypt(password: &str, salt: &str) -> SqlResult<String> {
         return Err(too_much("the bytes of a password", PASSWORD_BYTES_MAX));
     }
     check_work(salt)?;
-    let (sender, hashed) = mpsc::sync_channel(1);
-    // The library never asks whether to go on. This thread does, which is what keeps it from holding up other sessions.
-    thread::scope(|scope| {
-        let hashing = thread::Builder::new().spawn_scoped(scope, move || sender.send(hash(password, salt)));
-        let hashing = hashing.map_err(|error| SqlError::internal(format!("no thread for a password hash: {error}")))?;
-        let mut stopped = Ok(());
-        let hash = loop {
-            match hashed.recv_timeout(POLL) {
-                Err(mpsc::RecvTimeoutError::Timeout) => stopped = stopped.and(interrupt::check_now()),
-                other => break other.ok().flatten(),
-            }
-        };
-        let hash = hash.filter(|_| hashing.join().is_ok());
-        stopped.and(hash.ok_or_else(|| invalid("invalid salt")))
-    })
+    hash(password, salt)?.ok_or_else(|| invalid("invalid salt"))
 }
 
 pub(super) static PASSWORDS: &[Function] = &[

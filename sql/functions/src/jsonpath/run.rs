@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
-    Numeric,
+    Numeric, interrupt,
     jsonpath::tree::{Arithmetic, Head, JsonPath, Path, Step},
 };
 
@@ -225,6 +225,7 @@ impl Run<'_> {
 
     /// Passes an item on to the next step, or to the list after the last one.
     pub(super) fn steps(&mut self, steps: &[Step], item: &Item, found: List<'_>) -> Found {
+        interrupt::check().map_err(Fault::Hard)?;
         if steps.is_empty() {
             if let Some(found) = found {
                 found.push(item.clone());
@@ -236,6 +237,7 @@ impl Run<'_> {
 
     /// Takes the first step. With `unwrap` it goes over the elements of an array where it is made for none.
     pub(super) fn step(&mut self, steps: &[Step], item: &Item, found: List<'_>, unwrap: bool) -> Found {
+        interrupt::check().map_err(Fault::Hard)?;
         let (step, rest) = (&steps[0], &steps[1..]);
         let takes_arrays = matches!(
             step,

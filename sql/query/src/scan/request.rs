@@ -45,6 +45,7 @@ pub(super) fn request(
         batch_rows: statement.task.session_config().batch_size() as u32,
         key_filters: exec.key_filters().encode(),
         further_shards: Vec::new(),
+        workload: statement.workload.clone(),
     })
 }
 

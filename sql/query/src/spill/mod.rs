@@ -13,6 +13,7 @@ use std::{
 use access::handover::blocking;
 use datafusion::execution::memory_pool::MemoryReservation;
 use encryption::File;
+use governor::TempFileSize;
 use sql_error::{SqlError, SqlResult, SqlState};
 
 pub use self::encoding::Spill;
@@ -39,6 +40,7 @@ pub struct SpillQueue<T> {
 
 struct Spilled {
     file: File,
+    size: TempFileSize,
     /// The lengths of the file's blocks that were not read back.
     blocks: VecDeque<usize>,
     tail: Vec<u8>,
@@ -69,7 +71,7 @@ impl<T: Spill> SpillQueue<T> {
     }
 
     /// # Errors
-    /// 53100 if the disk is full.
+    /// 53100 if the disk is full, 53400 beyond `temp_file_limit`.
     pub fn push(&mut self, item: T, queries: &QueryEngine) -> SqlResult<()> {
         let bytes = item.memory();
         (self.count, self.bytes) = (self.count + 1, self.bytes + bytes);
@@ -85,6 +87,7 @@ impl<T: Spill> SpillQueue<T> {
         item.encode(&mut spilled.tail);
         if spilled.tail.len() >= BLOCK_BYTES {
             let block = std::mem::take(&mut spilled.tail);
+            spilled.size.grow(block.len())?;
             blocking(|| spilled.file.write_all(&block)).map_err(failed)?;
             spilled.blocks.push_back(block.len());
         }
@@ -152,7 +155,8 @@ impl Spilled {
         let memory = queries.reservation("rows that a statement keeps for later");
         // It has that memory already, and needs no more.
         memory.grow(HEAD_BYTES_MAX + BLOCK_BYTES);
-        Ok(Box::new(Self { file, blocks: VecDeque::new(), tail: Vec::new(), _memory: memory }))
+        let size = TempFileSize::of_current();
+        Ok(Box::new(Self { file, size, blocks: VecDeque::new(), tail: Vec::new(), _memory: memory }))
     }
 }
 

@@ -82,7 +82,7 @@ impl Run {
                 return Err(SqlError::new(SqlState::InvalidCursorDefinition, message));
             };
             let (Query::Plain(text) | Query::Execute { text, .. }) = query;
-            session.keep_cursor((&name, text.text.clone()), scroll, fields, rows);
+            session.keep_cursor((&name, text.text.clone()), scroll, fields, rows)?;
         }
         self.frame.values[slot] = Datum::text(name.as_str());
         Ok(name)

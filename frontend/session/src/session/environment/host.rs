@@ -331,7 +331,7 @@ fn not_a_sequence(name: &str) -> SqlError {
 
 /// Waits for something short inside a function, which cannot await.
 pub(crate) fn wait<T>(work: impl Future<Output = T>) -> T {
-    tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(work))
+    governor::idle(|| tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(work)))
 }
 
 impl Host for SessionHost {

@@ -41,6 +41,8 @@ use crate::{
     virtuals::Virtuals,
 };
 
+use super::admission;
+
 /// How often a statement begins anew, because a table changed under it or it lost its locks.
 pub(super) const REPLANS_MAX: usize = 5;
 
@@ -127,6 +129,10 @@ impl Session {
         params: Vec<Datum>,
         columns: Columns,
     ) -> SqlResult<Outcome> {
+        admission::check_memory(&self.state, prepared)?;
+        if self.state.limits.meter.begin_statement() {
+            Box::pin(admission::wait(&self.state, prepared)).await;
+        }
         let params =
             if params.is_empty() && !prepared.literals.is_empty() { prepared.literals.clone() } else { params };
         let mut attempts = 0;

@@ -14,6 +14,7 @@ pub(super) mod dispatch;
 pub(super) mod explain;
 mod filling;
 pub(super) mod function_calls;
+pub(super) mod limits;
 pub(super) mod observed;
 pub(super) mod outcome;
 pub(super) mod pipeline;

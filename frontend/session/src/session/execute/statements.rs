@@ -133,7 +133,7 @@ impl Session {
         if !preparable {
             return Err(SqlError::new(SqlState::SyntaxError, "utility statements cannot be prepared"));
         }
-        self.keep_listed(name, prepared, text.to_owned(), true);
+        self.keep_listed(name, prepared, text.to_owned(), true)?;
         Ok(CommandTag::Named("PREPARE"))
     }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use access::clock::micros_now;
+use governor::HeldMemory;
 use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::session::{Prepared, Session, environment::listed::ListedStatement};
@@ -13,7 +14,7 @@ const NAMED_MAX: usize = 65_536;
 impl Session {
     /// The statement of this name; 26000 if there is none.
     pub fn statement(&self, name: &str) -> SqlResult<&Arc<Prepared>> {
-        self.prepared.get(name).ok_or_else(|| {
+        self.prepared.get(name).map(|(statement, _)| statement).ok_or_else(|| {
             let message = format!("prepared statement \"{name}\" does not exist");
             SqlError::new(SqlState::InvalidSqlStatementName, message)
         })
@@ -38,19 +39,27 @@ impl Session {
     }
 
     /// Keeps a statement that the protocol's Parse gave a name that is free.
-    pub fn keep_statement(&mut self, name: &str, statement: Arc<Prepared>) {
+    pub fn keep_statement(&mut self, name: &str, statement: Arc<Prepared>) -> SqlResult<()> {
         let text = statement.text.to_string();
-        self.keep_listed(name, statement, text, false);
+        self.keep_listed(name, statement, text, false)
     }
 
-    /// Keeps a statement with the text that `pg_prepared_statements` shows.
-    pub(crate) fn keep_listed(&mut self, name: &str, statement: Arc<Prepared>, text: String, from_sql: bool) {
+    /// Keeps a statement with the text that `pg_prepared_statements` shows; 53200 if the session may not have its memory.
+    pub(crate) fn keep_listed(
+        &mut self,
+        name: &str,
+        statement: Arc<Prepared>,
+        text: String,
+        from_sql: bool,
+    ) -> SqlResult<()> {
+        let memory = HeldMemory::try_new(statement.shared.bytes + text.len())?;
         let parameters = statement.parameters.clone();
         let results =
             statement.fields.as_ref().map(|fields| fields.iter().map(|field| field.sql_type.declared()).collect());
         let listed = ListedStatement { text, results, prepared: micros_now(), parameters, from_sql, runs: 0 };
         self.state.host.listed.statement_prepared(name, listed);
-        self.prepared.insert(name.to_owned(), statement);
+        self.prepared.insert(name.to_owned(), (statement, memory));
+        Ok(())
     }
 
     /// Forgets a statement; answers whether there was one.

@@ -116,10 +116,14 @@ impl Session {
             known.shared.plan.store(plan);
             return Ok(known);
         }
+        let before = governor::allocated();
         let plan = Arc::new(self.state.plan(&tree, declared, snapshot)?);
+        // The syntax tree has about as many nodes as the plan, and larger ones.
+        let bytes = usize::try_from(governor::allocated() - before).unwrap_or(0) * 2;
         let text: Arc<str> = Arc::from(tree.text());
         let shared = Shared {
             tree: Some(tree),
+            bytes,
             plan: ArcSwap::new(plan.clone()),
             private_plan: None.into(),
             shape: OnceLock::new(),
@@ -139,7 +143,7 @@ impl Session {
     /// Columns of EXECUTE and FETCH are those of what they name.
     fn announced_fields(&self, plan: &Plan) -> Option<Arc<[Field]>> {
         match &plan.statement {
-            Statement::Execute { name, .. } => self.prepared.get(name)?.fields.clone(),
+            Statement::Execute { name, .. } => self.prepared.get(name)?.0.fields.clone(),
             Statement::Fetch { name, discard: false, .. } => Some(self.cursors.get(name)?.fields.clone()),
             _ => plan.fields.clone(),
         }
@@ -238,8 +242,13 @@ impl SessionState {
     async fn empty_statement(&mut self) -> SqlResult<Arc<Prepared>> {
         let snapshot = self.snapshot().await?;
         let plan = Plan::of_part(Statement::Nothing { tag: "" }, Work::Empty, snapshot);
-        let shared =
-            Shared { tree: None, plan: ArcSwap::from_pointee(plan), private_plan: None.into(), shape: OnceLock::new() };
+        let shared = Shared {
+            tree: None,
+            plan: ArcSwap::from_pointee(plan),
+            bytes: 0,
+            private_plan: None.into(),
+            shape: OnceLock::new(),
+        };
         Ok(Arc::new(Prepared {
             parameters: Vec::new(),
             fields: None,

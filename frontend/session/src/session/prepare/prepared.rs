@@ -91,6 +91,8 @@ pub(crate) struct Shared {
     /// `None` for an empty statement.
     pub(crate) tree: Option<parser::Parsed>,
     pub(crate) plan: ArcSwap<Plan>,
+    /// About the memory of both.
+    pub(crate) bytes: usize,
     /// That of the last session with a private catalog, which must not displace everybody else's.
     pub(crate) private_plan: ArcSwapOption<Plan>,
     /// What it says apart from constants, once it has run.

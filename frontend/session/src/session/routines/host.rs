@@ -156,8 +156,14 @@ impl Cursors for Session {
         self.cursors.contains_key(name)
     }
 
-    fn keep_cursor(&mut self, named: (&str, String), scroll: Option<bool>, fields: Arc<[Field]>, rows: RowStream) {
-        Session::keep_cursor(self, named, scroll, fields, rows);
+    fn keep_cursor(
+        &mut self,
+        named: (&str, String),
+        scroll: Option<bool>,
+        fields: Arc<[Field]>,
+        rows: RowStream,
+    ) -> SqlResult<()> {
+        Session::keep_cursor(self, named, scroll, fields, rows)
     }
 
     fn pin_cursor(&mut self, name: &str) {

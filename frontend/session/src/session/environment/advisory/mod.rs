@@ -94,6 +94,10 @@ impl AdvisoryLocks {
         catalog_store::advisory_key(self.database, class, object, u32::from(pair))
     }
 
+    pub(crate) fn holds_any(&self) -> bool {
+        !self.held.lock().keys.is_empty()
+    }
+
     /// Locks that the session has or waits for.
     pub(crate) fn shown(&self) -> Vec<ShownLock> {
         let held = self.held.lock();

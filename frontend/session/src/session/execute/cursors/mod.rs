@@ -85,7 +85,7 @@ impl Session {
         let table = |reference| scans.iter().find(|scan| scan.reference == reference).map(|scan| scan.table.oid);
         let keys: Vec<Oid> = references.into_iter().filter_map(table).collect();
         fields.extend(keys.iter().map(|_| key_field()));
-        let walk = Walk::new(fields, rows, *scroll);
+        let walk = Walk::new(fields, rows, *scroll)?;
         let listed = ListedCursor::new(declare, micros_now());
         let savepoints = self.state.transaction().savepoints_seen();
         if !query.locks.is_empty() {
@@ -117,8 +117,8 @@ impl Session {
         scroll: Option<bool>,
         fields: Arc<[Field]>,
         rows: RowStream,
-    ) {
-        let walk = Walk::new(fields.to_vec(), rows, scroll);
+    ) -> SqlResult<()> {
+        let walk = Walk::new(fields.to_vec(), rows, scroll)?;
         let savepoints = self.state.transaction().savepoints_seen();
         let cursor = Cursor {
             fields,
@@ -135,6 +135,7 @@ impl Session {
         };
         self.state.host.listed.cursor_opened(name, ListedCursor::of_routine(text, scroll, micros_now()));
         self.cursors.insert(name.to_owned(), cursor);
+        Ok(())
     }
 
     /// Columns of an open cursor, and whether they are shown in binary.

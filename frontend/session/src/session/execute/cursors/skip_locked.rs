@@ -67,7 +67,7 @@ impl UnlockedRows {
         if locked.len() == count {
             *cursor.unlocked.get_mut() = Some(Box::new(Self { query, params, rows, snapshot }));
         }
-        cursor.walk.extend(locked);
+        cursor.walk.extend(locked)?;
         cursor.failed = false;
         Ok(())
     }

@@ -1,0 +1,65 @@
+//! Lets other tasks go on while a statement is planned or a function computes for long.
+//!
+//! Either is done in one go, on a worker that other tasks need, too. If all workers compute, or the one does that looks after
+//! the sockets, nobody hears of anything, not even of a request to cancel. So what takes long keeps its thread to itself, and
+//! another thread takes over its tasks.
+
+use std::{
+    cell::Cell,
+    time::{Duration, Instant},
+};
+
+use tokio::runtime::{Handle, RuntimeFlavor};
+use types::interrupt;
+
+use crate::scheduler;
+
+/// What a function may compute before that: several times what a short statement needs.
+const SHORT: Duration = Duration::from_millis(20);
+
+/// The same while several roles are busy, whose statements by key would each wait that long several times.
+const SHORT_IF_CONTENDED: Duration = Duration::from_millis(1);
+
+/// What another thread needs to begin where there is processor time to be had. If it has not, the tasks stay, and it is tried
+/// again once the function has taken twice as long.
+const TAKEOVER: Duration = Duration::from_micros(200);
+
+/// What this thread computes.
+#[derive(Clone, Copy)]
+struct Computing {
+    turn: u64,
+    begun: Instant,
+    next: Instant,
+}
+
+thread_local! {
+    static COMPUTING: Cell<Option<Computing>> = const { Cell::new(None) };
+}
+
+/// Called every now and then by functions with long loops.
+pub fn keep_thread() {
+    keep_thread_at(Instant::now());
+}
+
+pub(crate) fn keep_thread_at(now: Instant) {
+    let turn = interrupt::turn();
+    let short = if scheduler::is_contended() { SHORT_IF_CONTENDED } else { SHORT };
+    let known = COMPUTING.get().filter(|computing| computing.turn == turn);
+    let mut computing = known.unwrap_or(Computing { turn, begun: now, next: now + short });
+    if now >= computing.next {
+        computing.next = now + (now - computing.begun);
+        hand_over();
+    }
+    COMPUTING.set(Some(computing));
+}
+
+/// Has another thread take over what waits for this one.
+pub fn hand_over() {
+    blocking(|| std::thread::sleep(TAKEOVER));
+}
+
+/// Does work while another thread takes over the tasks of this one, if the process has others.
+pub fn blocking<T>(work: impl FnOnce() -> T) -> T {
+    let is_shared = Handle::try_current().is_ok_and(|handle| handle.runtime_flavor() == RuntimeFlavor::MultiThread);
+    if is_shared { tokio::task::block_in_place(work) } else { work() }
+}

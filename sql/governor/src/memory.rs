@@ -1,0 +1,172 @@
+//! Ends statements with 53200 before the kernel ends the process, and holds pools to their limits.
+//!
+//! Operators count what they keep. For all else the allocator's count is the backstop: work fails at a checkpoint once it has
+//! several times what the node has left. So the largest statement fails first, and some room stays for the others.
+
+use std::sync::{Arc, atomic::Ordering};
+
+use sql_error::{SqlError, SqlResult, SqlState};
+
+use crate::{Meter, current, heap, pool::Membership, running};
+
+/// Work may have so many times what is left, which is four fifths of what the others leave.
+const TIMES_WHAT_IS_LEFT: usize = 4;
+/// What a statement may allocate in any case, so that one can still look at a full node, and end transactions there.
+const ALLOWANCE_BYTES: usize = 1 << 20;
+
+fn megabytes(bytes: usize) -> usize {
+    bytes.div_ceil(1 << 20)
+}
+
+fn out_of_memory(detail: String, hint: &str) -> SqlError {
+    SqlError::new(SqlState::OutOfMemory, "out of memory").with_detail(detail).with_hint(hint)
+}
+
+fn over_limit(limit: usize) -> SqlError {
+    let detail = format!("The sessions of this role or database may have {} MB on a node.", megabytes(limit));
+    out_of_memory(detail, "sharddb.memory_limit sets that.")
+}
+
+/// Fails if work that has `own` bytes may not allocate `more`.
+fn check_node(own: usize, more: usize) -> SqlResult<()> {
+    let (needed, left) = (own.saturating_add(more), heap::limit().saturating_sub(heap::total()));
+    if needed <= left.saturating_sub(more).saturating_mul(TIMES_WHAT_IS_LEFT) {
+        return Ok(());
+    }
+    let detail = format!("The session needs {} MB, and the node has {} MB left.", megabytes(needed), megabytes(left));
+    Err(out_of_memory(detail, "The server's --memory sets the memory of a node."))
+}
+
+fn positive(bytes: isize) -> usize {
+    bytes.try_into().unwrap_or(0)
+}
+
+/// Fails with 53200 if the running work has more memory than it may, or would have with `more` bytes.
+pub fn check_memory(more: usize) -> SqlResult<()> {
+    let check = |meter: &Meter, in_poll: isize| {
+        let growth = meter.growth.load(Ordering::Relaxed);
+        let of_statement = growth - meter.growth_before.load(Ordering::Relaxed);
+        if positive(of_statement.max(in_poll)).saturating_add(more) <= ALLOWANCE_BYTES {
+            return Ok(());
+        }
+        // The growth of many polls overstates too much for a limit that holds while the node has room.
+        let needed = positive(in_poll).saturating_add(more);
+        let membership = meter.membership.load();
+        if let Some(limit) = limits(&membership).map(|(limit, _)| limit).find(|limit| needed > *limit) {
+            return Err(over_limit(limit));
+        }
+        check_node(positive(growth.max(in_poll)).min(heap::total()), more)
+    };
+    running::with_growth(check).unwrap_or_else(|| if more > ALLOWANCE_BYTES { check_node(0, more) } else { Ok(()) })
+}
+
+/// What the running work has allocated less what it has freed. The difference of two answers within a statement is the size of
+/// what was built in between.
+pub fn allocated() -> isize {
+    running::with_growth(|meter, _| meter.growth.load(Ordering::Relaxed)).unwrap_or(0)
+}
+
+impl Meter {
+    /// Fails with 53200 if the open transaction has more memory than it may. Many statements that are each within their allowance
+    /// are refused by this.
+    #[inline]
+    pub fn check_transaction(&self) -> SqlResult<()> {
+        match positive(self.growth.load(Ordering::Relaxed)) {
+            ..=ALLOWANCE_BYTES => Ok(()),
+            growth => check_node(growth.min(heap::total()), 0),
+        }
+    }
+}
+
+/// The limit and the counted bytes of each pool that has a limit.
+fn limits(membership: &Membership) -> impl Iterator<Item = (usize, usize)> {
+    membership.pools().filter_map(|(pool, limits)| {
+        Some((limits.memory_bytes?.try_into().unwrap_or(usize::MAX), pool.memory.load(Ordering::Relaxed)))
+    })
+}
+
+/// Counts memory for the pools of the work that made this. Its user takes back what it has added.
+#[derive(Debug)]
+pub struct MemoryQuota(Option<Arc<Membership>>);
+
+impl MemoryQuota {
+    pub fn of_current() -> Self {
+        Self(current().map(|meter| meter.membership.load_full()))
+    }
+
+    /// Bytes that every pool still has room for.
+    pub fn left(&self) -> usize {
+        let pools = self.0.iter().flat_map(|membership| limits(membership));
+        pools.map(|(limit, counted)| limit.saturating_sub(counted)).min().unwrap_or(usize::MAX)
+    }
+
+    pub fn add(&self, bytes: usize) {
+        for (pool, _) in self.0.iter().flat_map(|membership| membership.pools()) {
+            pool.memory.fetch_add(bytes, Ordering::Relaxed);
+        }
+    }
+
+    pub fn subtract(&self, bytes: usize) {
+        for (pool, _) in self.0.iter().flat_map(|membership| membership.pools()) {
+            let before = pool.memory.fetch_sub(bytes, Ordering::Relaxed);
+            debug_assert!(before >= bytes, "only what was added is subtracted");
+        }
+    }
+
+    fn check(&self, more: usize) -> SqlResult<()> {
+        let mut pools = self.0.iter().flat_map(|membership| limits(membership));
+        pools.find(|(limit, counted)| counted + more > *limit).map_or(Ok(()), |(limit, _)| Err(over_limit(limit)))
+    }
+}
+
+/// Memory that a session keeps from one statement to the next, counted for as long as this lives.
+#[derive(Debug)]
+pub struct HeldMemory {
+    meter: Option<Arc<Meter>>,
+    quota: MemoryQuota,
+    bytes: usize,
+}
+
+impl HeldMemory {
+    /// None yet, for the running work's session.
+    pub fn of_current() -> Self {
+        Self { meter: current(), quota: MemoryQuota::of_current(), bytes: 0 }
+    }
+
+    /// So many bytes, which are allocated already.
+    pub fn try_new(bytes: usize) -> SqlResult<Self> {
+        let mut held = Self::of_current();
+        held.try_resize(bytes).map(|()| held)
+    }
+
+    /// # Errors
+    /// 53200 if it grows beyond what the session or one of its pools may have. It keeps its size then.
+    pub fn try_resize(&mut self, bytes: usize) -> SqlResult<()> {
+        let Some(meter) = &self.meter else { return Ok(()) };
+        let Some(more) = bytes.checked_sub(self.bytes).filter(|more| *more > 0) else {
+            self.shrink_to(bytes);
+            return Ok(());
+        };
+        self.quota.check(more)?;
+        check_node(meter.held.load(Ordering::Relaxed) + more, 0)?;
+        self.quota.add(more);
+        meter.held.fetch_add(more, Ordering::Relaxed);
+        self.bytes = bytes;
+        Ok(())
+    }
+
+    /// Gives back what it has beyond so many bytes.
+    pub fn shrink_to(&mut self, bytes: usize) {
+        if let (Some(meter), Some(less @ 1..)) = (&self.meter, self.bytes.checked_sub(bytes)) {
+            self.quota.subtract(less);
+            meter.held.fetch_sub(less, Ordering::Relaxed);
+            self.bytes = bytes;
+        }
+    }
+}
+
+impl Drop for HeldMemory {
+    fn drop(&mut self) {
+        self.shrink_to(0);
+    }
+}

@@ -1,0 +1,210 @@
+//! What one session, or one fragment at a shard, uses and waits for.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicIsize, AtomicU32, AtomicU64, AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
+
+use arc_swap::ArcSwap;
+use parking_lot::Mutex;
+use proto::kv::Workload;
+
+use crate::{
+    pool::{Membership, StatementSlot},
+    running,
+};
+
+/// What a statement may compute before it has to take turns: several times what one by key needs.
+const SHORT: Duration = Duration::from_millis(2);
+
+/// Why a statement is held back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WaitEvent {
+    StatementLimit,
+    QueryQueue,
+    Processor,
+}
+
+impl WaitEvent {
+    pub const ALL: [Self; 3] = [Self::StatementLimit, Self::QueryQueue, Self::Processor];
+
+    /// As `pg_stat_activity` shows it.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::StatementLimit => "StatementLimit",
+            Self::QueryQueue => "QueryQueue",
+            Self::Processor => "Processor",
+        }
+    }
+}
+
+/// The counts of a session or a fragment, which all its tasks share.
+#[derive(Debug)]
+pub struct Meter {
+    pub(crate) membership: ArcSwap<Membership>,
+    /// Nanoseconds that the running statement has computed.
+    used: AtomicU64,
+    /// Bytes that its tasks have allocated less those that they have freed, since its transaction began. This overstates what it
+    /// has, since tasks of the node free some of them.
+    pub(crate) growth: AtomicIsize,
+    /// The same when the running statement began.
+    pub(crate) growth_before: AtomicIsize,
+    /// Bytes of its cursors and prepared statements.
+    pub(crate) held: AtomicUsize,
+    pub(crate) temp_file_bytes: AtomicU64,
+    /// How many of its tasks wait, for each event.
+    waiting: [AtomicU32; WaitEvent::ALL.len()],
+    slots: Mutex<Vec<StatementSlot>>,
+    has_slots: AtomicBool,
+}
+
+/// Shows a wait for as long as it lives.
+#[derive(Debug)]
+pub struct Waiting(Arc<Meter>, WaitEvent);
+
+impl Drop for Waiting {
+    fn drop(&mut self) {
+        self.0.waiting[self.1 as usize].fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+impl Meter {
+    pub fn new(workload: Workload) -> Arc<Self> {
+        let (used, growth, growth_before, held, temp_file_bytes, waiting, slots, has_slots) = Default::default();
+        let membership = ArcSwap::from_pointee(Membership::new(workload));
+        Arc::new(Self { membership, used, growth, growth_before, held, temp_file_bytes, waiting, slots, has_slots })
+    }
+
+    /// Whose work it counts, with their limits.
+    pub fn workload(&self) -> Workload {
+        self.membership.load().workload.clone()
+    }
+
+    /// The OID of the role that it counts for.
+    pub fn role(&self) -> u32 {
+        self.membership.load().workload.role
+    }
+
+    /// Changes the limits for what begins from now on.
+    pub fn set_workload(&self, workload: Workload) {
+        if self.membership.load().workload != workload {
+            self.membership.store(Arc::new(Membership::new(workload)));
+        }
+    }
+
+    /// A statement begins. Answers whether it needs [`Self::admit`].
+    #[inline]
+    pub fn begin_statement(&self) -> bool {
+        self.used.store(0, Ordering::Relaxed);
+        let membership = self.membership.load();
+        membership.share.is_throttled.load(Ordering::Relaxed)
+            || membership.pools().any(|(_, limits)| limits.statements.is_some())
+    }
+
+    /// Waits until the statement may run. A session keeps its place among the running statements for as long as it may have locks,
+    /// so nobody who has a place waits for somebody who needs one. A statement that others may be waiting for all the same passes.
+    pub async fn admit(self: &Arc<Self>, may_be_awaited: bool) {
+        if !self.has_slots.load(Ordering::Relaxed) {
+            let (membership, mut slots) = (self.membership.load_full(), Vec::new());
+            // All sessions take them in the same order, from the narrowest pool to the widest.
+            for (pool, limits) in membership.pools() {
+                match limits.statements {
+                    Some(limit) if !may_be_awaited => slots.push(pool.take_slot(limit, self).await),
+                    Some(_) => slots.push(pool.force_slot()),
+                    None => {}
+                }
+            }
+            self.has_slots.store(!slots.is_empty(), Ordering::Relaxed);
+            *self.slots.lock() = slots;
+        }
+        running::take_turn().await;
+    }
+
+    /// The client has all its answers. `has_session_locks` is asked only under a limit.
+    #[inline]
+    pub fn end_statement(&self, is_in_transaction: bool, has_session_locks: impl FnOnce() -> bool) {
+        running::forget_poll();
+        self.used.store(0, Ordering::Relaxed);
+        if !is_in_transaction {
+            self.growth.store(0, Ordering::Relaxed);
+            if self.has_slots.load(Ordering::Relaxed) && !has_session_locks() {
+                self.has_slots.store(false, Ordering::Relaxed);
+                self.slots.lock().clear();
+            }
+        }
+        self.growth_before.store(self.growth.load(Ordering::Relaxed), Ordering::Relaxed);
+    }
+
+    /// Shows a wait.
+    pub fn wait_for(self: &Arc<Self>, event: WaitEvent) -> Waiting {
+        self.waiting[event as usize].fetch_add(1, Ordering::Relaxed);
+        Waiting(Arc::clone(self), event)
+    }
+
+    /// What any of its tasks waits for.
+    pub fn wait_event(&self) -> Option<WaitEvent> {
+        WaitEvent::ALL.into_iter().find(|event| self.waiting[*event as usize].load(Ordering::Relaxed) > 0)
+    }
+
+    /// Counts time for the statement and for its pool.
+    pub(crate) fn charge(&self, time: Duration) {
+        let nanos = u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
+        self.used.fetch_add(nanos, Ordering::Relaxed);
+        self.membership.load().share.unbilled.fetch_add(nanos, Ordering::Relaxed);
+    }
+
+    pub(crate) fn used(&self) -> Duration {
+        Duration::from_nanos(self.used.load(Ordering::Relaxed))
+    }
+
+    /// Whether it may compute only with a permit of the scheduler.
+    pub(crate) fn needs_permit(&self) -> bool {
+        self.used() > SHORT || self.membership.load().share.is_throttled.load(Ordering::Relaxed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::{FutureExt, poll};
+    use proto::kv::PoolLimits;
+
+    use super::*;
+
+    fn limited(role: u32, database: u32) -> Arc<Meter> {
+        let pool = |role, database, limit| PoolLimits { role, database, statements: Some(limit), ..Default::default() };
+        Meter::new(Workload { role, pools: vec![pool(role, 0, 1), pool(0, database, 2)], temp_file_bytes: None })
+    }
+
+    #[tokio::test]
+    async fn a_statement_needs_room_in_each_of_its_pools() {
+        let [first, same_role, second, third] = [101, 101, 102, 103].map(|role| limited(role, 100));
+        assert!(first.begin_statement());
+        first.admit(false).await;
+        second.admit(false).await;
+        let (mut of_role, mut of_database) = (same_role.admit(false).boxed(), third.admit(false).boxed());
+        assert!(poll!(&mut of_role).is_pending() && poll!(&mut of_database).is_pending());
+        assert_eq!((third.wait_event(), second.wait_event()), (Some(WaitEvent::StatementLimit), None));
+        second.end_statement(true, || false);
+        second.end_statement(false, || true);
+        assert!(poll!(&mut of_database).is_pending() && second.admit(false).now_or_never().is_some());
+        second.end_statement(false, || false);
+        assert!(poll!(&mut of_role).is_pending() && poll!(&mut of_database).is_ready());
+        first.end_statement(false, || false);
+        assert!(poll!(&mut of_role).is_ready());
+        assert_eq!(same_role.wait_event(), None);
+    }
+
+    #[tokio::test]
+    async fn a_holder_of_locks_passes_the_limit_and_counts_against_it() {
+        let [first, holder, next] = [111; 3].map(|role| limited(role, 110));
+        first.admit(false).await;
+        assert!(holder.admit(true).now_or_never().is_some());
+        drop(first);
+        assert!(next.admit(false).now_or_never().is_none());
+        drop(holder);
+        assert!(next.admit(false).now_or_never().is_some());
+    }
+}

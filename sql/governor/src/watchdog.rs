@@ -1,0 +1,180 @@
+//! Keeps a worker for Raft, leases, logins and health checks, whatever statements do.
+//!
+//! A computation that comes to no checkpoint keeps its worker. So the runtime has one worker more than processors, which a task
+//! keeps blocked: it is in reserve, and costs nothing. A thread outside the runtime spawns an empty task now and then. If that is
+//! not run in time, the runtime counts as stalled, and the reserve is released.
+//!
+//! # Invariant
+//! While the runtime counts as stalled, each poll of a statement first hands its worker to another thread. It ceases to count so
+//! only when the reserve is blocked again and the other workers answer. So no statement ever has the last worker.
+
+use std::{
+    io,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+        mpsc,
+    },
+    thread::{self, JoinHandle},
+    time::{Duration, Instant},
+};
+
+use tokio::runtime::Handle;
+use types::interrupt;
+
+use crate::scheduler;
+
+/// Workers that the runtime must have beyond those that it is to use.
+pub const RESERVE_WORKERS: usize = 1;
+
+/// Time between ticks while nobody waits for a permit: short beside a lease and the timeout of a ping.
+const DORMANT_INTERVAL: Duration = Duration::from_millis(100);
+/// How long a probe may wait for a worker: several times what a computation with checkpoints keeps one.
+const PROBE_TIME: Duration = Duration::from_millis(80);
+/// How long the reserve works before it is tried whether the others are back.
+const RELEASE_TIME: Duration = Duration::from_secs(1);
+
+static IS_STALLED: AtomicBool = AtomicBool::new(false);
+
+#[inline]
+pub(crate) fn is_stalled() -> bool {
+    IS_STALLED.load(Ordering::SeqCst)
+}
+
+/// The thread that watches the runtime and ticks the scheduler. It ends, and frees the reserve, when this is dropped.
+pub struct Watchdog {
+    stops: Arc<AtomicBool>,
+    thread: Option<JoinHandle<()>>,
+}
+
+/// Starts to govern a runtime that has [`RESERVE_WORKERS`] more workers than `processors`.
+pub fn start(workers: Handle, processors: usize) -> io::Result<Watchdog> {
+    let stops = Arc::new(AtomicBool::new(false));
+    let stopped = Arc::clone(&stops);
+    let thread = thread::Builder::new().name("sharddb-governor".to_owned()).spawn(move || {
+        let mut guard = WorkerGuard { reserve: Reserve::block(&workers), probe: None, workers };
+        while !stopped.load(Ordering::Relaxed) {
+            interrupt::check_soon();
+            guard.look(Instant::now());
+            thread::park_timeout(if scheduler::tick() { scheduler::SLICE } else { DORMANT_INTERVAL });
+        }
+    })?;
+    scheduler::start(processors, thread.thread().clone());
+    Ok(Watchdog { stops, thread: Some(thread) })
+}
+
+impl Drop for Watchdog {
+    fn drop(&mut self) {
+        self.stops.store(true, Ordering::Relaxed);
+        if let Some(thread) = self.thread.take() {
+            thread.thread().unpark();
+            let _panicked = thread.join();
+        }
+    }
+}
+
+enum Reserve {
+    /// A task blocks a worker, or is about to, until the sender is dropped.
+    Blocked {
+        has_worker: Arc<AtomicBool>,
+        _release: mpsc::Sender<()>,
+    },
+    Released {
+        since: Instant,
+    },
+}
+
+impl Reserve {
+    fn block(workers: &Handle) -> Self {
+        let ((release, released), has_worker) = (mpsc::channel(), Arc::new(AtomicBool::new(false)));
+        let reported = Arc::clone(&has_worker);
+        workers.spawn(async move {
+            reported.store(true, Ordering::SeqCst);
+            let _dropped = released.recv();
+        });
+        Self::Blocked { has_worker, _release: release }
+    }
+
+    fn has_worker(&self) -> bool {
+        matches!(self, Self::Blocked { has_worker, .. } if has_worker.load(Ordering::SeqCst))
+    }
+}
+
+/// An empty task. It also wakes an idle worker: only one waits for sockets and timers, and it runs what they wake itself. If that
+/// takes long, as copying a large value does, nobody would look at them meanwhile although other workers sleep.
+struct Probe {
+    task: tokio::task::JoinHandle<()>,
+    spawned: Instant,
+    /// The reserve was blocked all the time, so another worker has to run it.
+    excludes_reserve: bool,
+}
+
+struct WorkerGuard {
+    workers: Handle,
+    reserve: Reserve,
+    probe: Option<Probe>,
+}
+
+impl WorkerGuard {
+    fn look(&mut self, now: Instant) {
+        match &mut self.probe {
+            Some(probe) if !probe.task.is_finished() => {
+                if now - probe.spawned > PROBE_TIME {
+                    IS_STALLED.store(true, Ordering::SeqCst);
+                    probe.excludes_reserve = false;
+                    self.reserve = Reserve::Released { since: now };
+                }
+                return;
+            }
+            Some(probe) if probe.excludes_reserve && is_stalled() => IS_STALLED.store(false, Ordering::SeqCst),
+            _ => {}
+        }
+        let excludes_reserve = self.reserve.has_worker();
+        if matches!(self.reserve, Reserve::Released { since } if now - since > RELEASE_TIME) {
+            tracing::debug!("all workers were busy for long, so the reserve has served");
+            self.reserve = Reserve::block(&self.workers);
+        }
+        self.probe = Some(Probe { task: self.workers.spawn(async {}), spawned: now, excludes_reserve });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Meter, scope};
+
+    #[test]
+    fn statements_that_never_give_way_leave_a_worker_to_other_tasks() {
+        let mut builder = tokio::runtime::Builder::new_multi_thread();
+        let runtime = builder.worker_threads(2 + RESERVE_WORKERS).build().expect("a runtime");
+        let workers = runtime.handle().clone();
+        let mut guard = WorkerGuard { reserve: Reserve::block(&workers), probe: None, workers };
+        while !guard.reserve.has_worker() {
+            thread::yield_now();
+        }
+        let mut look_until = |holds: &dyn Fn() -> bool| {
+            while !holds() {
+                guard.look(Instant::now());
+                thread::sleep(scheduler::SLICE);
+            }
+        };
+        let (ends, begun): (Arc<AtomicBool>, Arc<std::sync::atomic::AtomicUsize>) = Default::default();
+        for _ in 0..8 {
+            let (ends, begun) = (Arc::clone(&ends), Arc::clone(&begun));
+            let statement = async move {
+                begun.fetch_add(1, Ordering::SeqCst);
+                while !ends.load(Ordering::SeqCst) {
+                    thread::sleep(scheduler::SLICE);
+                }
+            };
+            runtime.spawn(scope(Meter::new(Default::default()), Box::pin(statement)));
+        }
+        look_until(&|| begun.load(Ordering::SeqCst) == 8);
+        let other = runtime.spawn(async {});
+        look_until(&|| other.is_finished());
+        assert!(is_stalled());
+        ends.store(true, Ordering::SeqCst);
+        look_until(&|| !is_stalled());
+        assert!(guard.reserve.has_worker());
+    }
+}
