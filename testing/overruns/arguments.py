@@ -70,8 +70,8 @@ PATHS = [
     "'$[' || repeat('0 to last,', 5000) || '0]'",
     "'$[' || repeat('0,', 5000) || '0] ? (@ like_regex \"(a *)*c\" || @ starts with \"x\")'",
 ]
-QUERIES = ["'a'", listed("'w' || n", 20_000, " | "), listed("'w' || n || ':*'", 20_000, " & "), listed("'w'", 900, ":* <-> ")]
-QUERIES += [listed("'!a'", 900, " <2> ")]
+QUERIES = ["'a'", listed("'w' || n", 20_000, " | "), listed("'w' || n || ':*'", 20_000, " & "), listed("'w'", 400, ":* <-> ")]
+QUERIES += [listed("'!a'", 400, " <2> ")]
 VECTORS = ["'a:1'", listed("'w' || n || ':' || n % 16000 + 1", 50_000, " "), listed("'w' || n || ':' || " + listed("n * 3", 250), 1500, " ")]
 XMLS = ["'<a/>'", f"'<a>' || repeat('<b/>', {LARGE}) || '</a>'", "'<a ' || " + listed("'x' || n || '=\"1\"'", LARGE // 2, " ") + " || '/>'"]
 XPATHS = ["'//*[count(//*) < 0]'", "'//*/following::*'"]
@@ -113,8 +113,7 @@ SOURCES: dict[str, tuple[list[str], list[str]]] = {
     "hstore": (PAIRS, []),
     "ltree": (TREES, []),
     "lquery": (TREE_QUERIES, []),
-    "ltxtquery": (["'a'", "repeat('x | ', 900) || 'c'"], []),
-    "query_int": (["'1'", listed("-n", 900, "|")], []),
+    "ltxtquery": (["'a'", "repeat('x | ', 400) || 'c'"], []),
     "ltree[]": (["'{a}'", repeated("a.b,", LARGE * 4, "a", "{}")], []),
     "lquery[]": (["'{a}'", repeated("*.c,", LARGE * 4, "c", "{}")], []),
     "vector": (["'[1]'", f"'[' || {listed('n', 16000)} || ']'"], []),

@@ -316,7 +316,7 @@ pub(super) fn decode_parameters(bind: &Bind, types: &[Oid], session: &Session) -
             Some(bytes) if binary => {
                 let (sql_type, settings) = (SqlType::new(*oid), session.format());
                 let bytes = types::decode_value(bytes, sql_type, settings)?;
-                types::wire::decode_binary(&bytes, sql_type, settings)
+                types::interrupt::catching(|| types::wire::decode_binary(&bytes, sql_type, settings))
             }
             Some(bytes) => decode_text(bytes, *oid, session),
         }
@@ -327,5 +327,6 @@ pub(super) fn decode_parameters(bind: &Bind, types: &[Oid], session: &Session) -
 fn decode_text(bytes: &[u8], oid: Oid, session: &Session) -> SqlResult<Datum> {
     let text = types::wire::decode_utf8(bytes)?;
     let now = Now(session.transaction_time());
-    types::text::parse_datum(SqlType::new(oid), text, session.format(), now, CastContext::Assignment)
+    let parse = || types::text::parse_datum(SqlType::new(oid), text, session.format(), now, CastContext::Assignment);
+    types::interrupt::catching(parse)
 }

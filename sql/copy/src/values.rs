@@ -7,6 +7,7 @@ use types::{
     CastContext, Datum, FormatSettings, Oid, SqlType,
     datetime::Now,
     decode_value,
+    interrupt::catching,
     text::{check_domain, parse_datum},
     wire::decode_binary,
 };
@@ -77,12 +78,12 @@ impl Converter<'_> {
     fn text(&self, column: &Column, text: &str) -> SqlResult<Datum> {
         let has_comma = self.options.decimal_comma && column.has_fractions();
         let plain = if has_comma { Cow::Owned(with_decimal_point(text)?) } else { Cow::Borrowed(text) };
-        parse_datum(column.sql_type, &plain, self.format, self.now, CastContext::Assignment)
+        catching(|| parse_datum(column.sql_type, &plain, self.format, self.now, CastContext::Assignment))
             .map_err(|error| hints::with_cause(error, hints::of_number(column, &plain)))
     }
 
     fn binary(&self, column: &Column, bytes: &[u8]) -> SqlResult<Datum> {
-        decode_binary(&decode_value(bytes, column.sql_type, self.format)?, column.sql_type, self.format)
+        catching(|| decode_binary(&decode_value(bytes, column.sql_type, self.format)?, column.sql_type, self.format))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use catalog::Volatility;
 use sql_error::SqlResult;
-use types::{Datum, Oid, SqlType};
+use types::{Datum, Oid, SqlType, interrupt};
 
 use crate::EvalContext;
 
@@ -31,6 +31,13 @@ pub struct Function {
 }
 
 impl Function {
+    /// Computes it for a statement, which may end it in the middle.
+    #[inline]
+    pub fn call(&self, context: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
+        interrupt::check()?;
+        interrupt::catching(|| (self.eval)(context, args))?.reserved()
+    }
+
     /// Identifies the function across nodes: "name(oid,oid)".
     pub fn key(&self) -> String {
         make_key(self.name, self.args, self.variadic)
@@ -106,4 +113,16 @@ pub struct SetFunction {
     pub volatility: Volatility,
     /// Its implementation.
     pub eval: SetFn,
+}
+
+impl SetFunction {
+    /// Begins its rows for a statement, which may end it in the middle of any.
+    pub fn call(&self, context: &EvalContext, args: &[Datum]) -> SqlResult<SetRows> {
+        let mut rows = Some(interrupt::catching(|| (self.eval)(context, args))?);
+        Ok(Box::new(std::iter::from_fn(move || {
+            let row = interrupt::catching(|| Ok(rows.as_mut().and_then(Iterator::next)));
+            // An iterator that was left by unwinding is not asked again.
+            row.inspect_err(|_| rows = None).unwrap_or_else(|error| Some(Err(error)))
+        })))
+    }
 }

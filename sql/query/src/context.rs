@@ -289,7 +289,7 @@ pub(crate) struct Statement {
     pub queries: Arc<QueryEngine>,
     pub eval: Arc<EvalContext>,
     pub virtuals: Option<Arc<dyn VirtualTables>>,
-    pub task: Arc<TaskContext>,
+    task: Mutex<Arc<TaskContext>>,
     pub view: View,
     pub columnar: Option<bool>,
     /// For the headers of its fragments, which other tasks send.
@@ -383,7 +383,7 @@ impl Statement {
             queries,
             eval: Arc::clone(&context.eval),
             virtuals: Some(Arc::clone(&context.virtuals)),
-            task,
+            task: Mutex::new(task),
             view,
             columnar: context.columnar,
             trace_parent: telemetry::trace::current().map(|parent| parent.encode()).unwrap_or_default(),
@@ -395,11 +395,25 @@ impl Statement {
 
     /// One that reads only stored tables, and so needs no session.
     pub(crate) fn of_tables(queries: &Arc<QueryEngine>, eval: Arc<EvalContext>, view: View) -> Arc<Self> {
-        let (task, queries) = (queries.memory.task(queries.config.clone()), Arc::clone(queries));
+        let (task, queries) = (Mutex::new(queries.memory.task(queries.config.clone())), Arc::clone(queries));
         let trace_parent = telemetry::trace::current().map(|parent| parent.encode()).unwrap_or_default();
         let (virtuals, columnar, traffic, routines) = Default::default();
         let workload = governor::current().map(|meter| meter.workload());
         Arc::new(Self { queries, eval, virtuals, task, view, columnar, trace_parent, workload, traffic, routines })
+    }
+
+    /// What its operators run with.
+    pub(crate) fn task(&self) -> Arc<TaskContext> {
+        Arc::clone(&self.task.lock())
+    }
+
+    /// Gives what is planned from now on batches of no more rows. The width of a subquery's value is known only once that has run.
+    pub(crate) fn limit_batches(&self, rows: usize) {
+        let mut task = self.task.lock();
+        if rows < task.session_config().batch_size() {
+            let config = task.session_config().clone().with_batch_size(rows);
+            *task = Arc::new(TaskContext::default().with_session_config(config).with_runtime(task.runtime_env()));
+        }
     }
 
     /// Has the session compute expressions that call routines.
@@ -420,7 +434,7 @@ impl Statement {
 
     /// A part of the statement's account; growing it fails with 53200 once memory is used up.
     pub(crate) fn reservation(&self, name: &str) -> MemoryReservation {
-        MemoryConsumer::new(name).register(self.task.memory_pool())
+        MemoryConsumer::new(name).register(self.task().memory_pool())
     }
 
     /// Reads keys at the statement's snapshot, own writes included.

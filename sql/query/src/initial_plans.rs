@@ -13,6 +13,7 @@ use sql_error::{SqlError, SqlResult};
 use types::{Datum, Oid, SqlType};
 
 use crate::{
+    batch_size::batch_rows,
     compute_pool,
     context::{Statement, failed},
     lower::Scope,
@@ -106,9 +107,10 @@ async fn run(statement: &Arc<Statement>, call: &mut Call) -> SqlResult<Datum> {
     let mut rel = call.rel.clone();
     run_initial_plans(statement, &mut rel).await?;
     let types: Vec<Oid> = rel.columns.iter().map(|column| column.sql_type.oid).collect();
-    let rel = optimizer::optimize::optimize(&statement.folding(), rel)?;
+    let mut rel = optimizer::optimize::optimize(&statement.folding(), rel)?;
+    statement.limit_batches(batch_rows(&mut rel));
     let plan = planner::plan(statement, &Scope::default(), &rel, None)?;
-    let mut rows = compute_pool::start(plan, &statement.task)?;
+    let mut rows = compute_pool::start(plan, &statement.task())?;
     match call.kind {
         CallKind::Exists => {
             while let Some(batch) = rows.next().await {

@@ -88,7 +88,7 @@ impl KeySearch<'_> {
         // Statements that lock in the same order do not deadlock.
         let order = SortKey { expr: Expr::Column { index: 0, sql_type }, descending: false, nulls_first: false };
         let sorted = lower.sort(lower.in_parallel(keys), &[order], None, &key)?.plan;
-        let (mut batches, mut found) = (compute_pool::start(sorted, &statement.task)?, SpillQueue::default());
+        let (mut batches, mut found) = (compute_pool::start(sorted, &statement.task())?, SpillQueue::default());
         while let Some(batch) = batches.try_next().await.map_err(failed)? {
             found.extend(batch.column(0).as_binary::<i32>().iter().flatten().map(Bytes::copy_from_slice), queries)?;
         }

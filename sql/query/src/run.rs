@@ -88,7 +88,8 @@ pub(crate) async fn planned(
     context: &RunContext,
 ) -> SqlResult<(Rel, Arc<dyn ExecutionPlan>)> {
     crate::initial_plans::run_initial_plans(statement, &mut rel).await?;
-    let rel = optimize::optimize(&statement.folding(), rel)?;
+    let mut rel = optimize::optimize(&statement.folding(), rel)?;
+    statement.limit_batches(batch_rows(&mut rel));
     let plan = planner::plan(statement, &Scope::default(), &rel, context.first_rows)?;
     Ok((rel, if context.takes_all { at_once(plan) } else { plan }))
 }
@@ -99,13 +100,13 @@ pub(crate) fn execute(
     context: &RunContext,
 ) -> SqlResult<SendableRecordBatchStream> {
     match one_by_one(&plan).filter(|_| context.one_by_one) {
-        Some(plan) => cancellable(|| execute_stream(plan, Arc::clone(&statement.task)).map_err(failed)),
+        Some(plan) => cancellable(|| execute_stream(plan, statement.task()).map_err(failed)),
         None if context.one_by_one
             && let Some(rows) = sequential(&plan, statement) =>
         {
-            cancellable(|| Ok(compute_pool::apart(rows, Pace::of(&plan), &statement.task)))
+            cancellable(|| Ok(compute_pool::apart(rows, Pace::of(&plan), &statement.task())))
         }
-        None => compute_pool::start(plan, &statement.task),
+        None => compute_pool::start(plan, &statement.task()),
     }
 }
 
@@ -195,7 +196,7 @@ pub async fn analyze(
     let planned = planning.elapsed();
     note_reads(&statement, &rel, txn);
     let since = Instant::now();
-    let batches = compute_pool::start(lowered.plan, &statement.task)?;
+    let batches = compute_pool::start(lowered.plan, &statement.task())?;
     let note = if is_hidden { lowered.note.without_expressions() } else { lowered.note };
     Ok((Rows { keys, batches, calls_routines, place: None }, Analyzed { note, statement, planned, since }))
 }

@@ -66,7 +66,7 @@ impl Append {
             return push_all(array, &tail.values);
         }
         // Only `array_cat` gets here: the variable becomes a row of an array with more dimensions.
-        *variable = (self.function.eval)(eval, &[variable.clone(), tail.clone()])?;
+        *variable = self.function.call(eval, &[variable.clone(), tail.clone()])?;
         Ok(())
     }
 }

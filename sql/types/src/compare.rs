@@ -10,7 +10,11 @@ use std::{
 
 use serde_json::Value;
 
-use crate::{ArrayValue, Datum, Numeric};
+use crate::{
+    ArrayValue, Datum, Numeric,
+    interrupt::{self, Polled},
+    text::jsonb_value,
+};
 
 /// The order of two values of one type.
 ///
@@ -82,7 +86,7 @@ fn compare_timetz(a: (i64, i32), b: (i64, i32)) -> Ordering {
 
 /// Element by element, then by length, dimensions and lower bounds.
 fn compare_arrays(a: &ArrayValue, b: &ArrayValue) -> Ordering {
-    let elements = a.values.iter().zip(&b.values).map(|(a, b)| compare(a, b));
+    let elements = a.values.iter().zip(&b.values).polled().map(|(a, b)| compare(a, b));
     first_difference(elements)
         .then_with(|| a.values.len().cmp(&b.values.len()))
         .then_with(|| a.dims.len().cmp(&b.dims.len()))
@@ -90,7 +94,7 @@ fn compare_arrays(a: &ArrayValue, b: &ArrayValue) -> Ordering {
 }
 
 fn compare_jsonb(a: &str, b: &str) -> Ordering {
-    match (serde_json::from_str::<Value>(a), serde_json::from_str::<Value>(b)) {
+    match (jsonb_value(a), jsonb_value(b)) {
         (Ok(a), Ok(b)) => compare_json_values(&a, &b),
         // A jsonb value was checked when it was made.
         _ => a.cmp(b),
@@ -99,6 +103,7 @@ fn compare_jsonb(a: &str, b: &str) -> Ordering {
 
 /// Object > Array > Boolean > Number > String > Null; an empty array sorts below everything.
 pub fn compare_json_values(a: &Value, b: &Value) -> Ordering {
+    interrupt::poll();
     let rank = |value: &Value| match value {
         Value::Array(elements) if elements.is_empty() => 0,
         Value::Null => 1,
@@ -169,7 +174,7 @@ fn hash_float(value: f64, state: &mut impl Hasher) {
 
 /// Numbers of equal value may print differently (1 and 1.0), so only what surely agrees is hashed.
 fn hash_jsonb(text: &str, state: &mut impl Hasher) {
-    match serde_json::from_str::<Value>(text) {
+    match jsonb_value(text) {
         Ok(Value::String(text)) => text.hash(state),
         Ok(Value::Number(number)) => json_number(&number).without_trailing_zeros().to_string().hash(state),
         Ok(Value::Array(elements)) => elements.len().hash(state),

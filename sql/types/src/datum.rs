@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use sql_error::SqlResult;
+
 use crate::{Extended, Interval, Numeric, Oid, Record};
 
 /// One SQL value. The static type is known from the plan; a datum only carries the representation.
@@ -88,6 +90,16 @@ impl Datum {
             Self::Extended(value) => value.size(),
             _ => 0,
         }
+    }
+
+    /// The value, or 53200 if there is no room to store or send it. The parts of an array or a row may share their bytes, so that it is
+    /// far smaller than its copies.
+    #[inline]
+    pub fn reserved(self) -> SqlResult<Self> {
+        if matches!(self, Self::Array(_) | Self::Record(_)) {
+            crate::interrupt::reserve(self.heap_bytes())?;
+        }
+        Ok(self)
     }
 
     /// Whether two values have one representation, so that they can be compared.

@@ -2,6 +2,8 @@
 
 use sql_error::{SqlError, SqlResult, SqlState};
 
+use crate::interrupt::{self, Polled};
+
 /// What a piece of JSON text is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
@@ -111,6 +113,7 @@ impl<'t> Scanner<'t> {
             }
             self.at += 1;
         }
+        interrupt::poll_after(self.at - start);
         &self.text[start..self.at]
     }
 }
@@ -193,7 +196,7 @@ pub fn element(text: &str, at: i32) -> Option<&str> {
 /// Appends a JSON string.
 pub fn write_string(text: &str, out: &mut String) {
     out.push('"');
-    for c in text.chars() {
+    for c in text.chars().polled() {
         match c {
             '"' => out.push_str("\\\""),
             '\\' => out.push_str("\\\\"),

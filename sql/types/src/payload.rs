@@ -8,7 +8,10 @@ use std::sync::Arc;
 use num_bigint::{BigInt, Sign};
 use sql_error::{SqlError, SqlResult, SqlState};
 
-use crate::{ArrayValue, Datum, Extended, Interval, Numeric, Oid, Record};
+use crate::{
+    ArrayValue, Datum, Extended, Interval, Numeric, Oid, Record,
+    interrupt::{self, Polled},
+};
 
 /// Arrays of records of arrays … deeper than this are refused, so that reading cannot exhaust the stack. Statements make none
 /// that deep ([`Record::checked`](crate::Record::checked)).
@@ -315,8 +318,9 @@ impl<'a> Reader<'a> {
             return Err(corrupted());
         }
         // Collecting results would grow the vector step by step.
+        interrupt::poll_room(count * size_of::<Datum>());
         let mut values = Vec::with_capacity(count);
-        for _ in 0..count {
+        for _ in (0..count).polled() {
             values.push(self.value()?);
         }
         Ok(ArrayValue { element, dims, values })

@@ -45,7 +45,7 @@ impl Record {
     pub fn checked(self) -> SqlResult<Datum> {
         let mut left = QUOTES_MAX;
         match self.iter().try_for_each(|(_, value)| count_quotes(value, 1, &mut left)) {
-            Some(()) => Ok(Datum::Record(self)),
+            Some(()) => Datum::Record(self).reserved(),
             None => Err(SqlError::new(SqlState::StatementTooComplex, "row value is nested too deeply")),
         }
     }

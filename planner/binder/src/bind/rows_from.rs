@@ -102,7 +102,7 @@ impl Binder<'_> {
         if let (Expr::Constant { value: percent, .. }, None | Some(Expr::Constant { .. })) = (&percent, &seed) {
             let seed = if seed.as_ref().is_some_and(Expr::is_null) { Datum::Null } else { Datum::Float8(0.0) };
             let args = [Datum::Bytes(Vec::new().into()), percent.clone(), seed];
-            (functions::row_is_sampled().eval)(self.resolver.eval_context(), &args)?;
+            functions::row_is_sampled().call(self.resolver.eval_context(), &args)?;
         }
         Ok(Source { relation: Relation::Sample { table: Box::new(table), percent, seed }, ..source })
     }

@@ -29,7 +29,7 @@ impl Evaluation<'_> {
                 unknown = true;
                 continue;
             }
-            match (operator.eval)(self.context, &[input.clone(), item.clone()])? {
+            match operator.call(self.context, &[input.clone(), item.clone()])? {
                 Datum::Bool(truth) if truth == decisive => return Ok(Datum::Bool(decisive)),
                 Datum::Bool(_) => {}
                 _ => unknown = true,
@@ -47,7 +47,7 @@ impl Evaluation<'_> {
             (false, false) => ArrayValue { element, dims: vec![(length(values.len())?, 1)], values },
             (true, false) => stack(element, &values)?,
         };
-        Ok(Datum::Array(Arc::new(array)))
+        Datum::Array(Arc::new(array)).reserved()
     }
 
     pub(super) fn subscript(&self, array: &Expr, indexes: &[Bounds]) -> SqlResult<Datum> {

@@ -90,7 +90,7 @@ impl Evaluation<'_> {
             }
             values.push(value);
         }
-        (function.eval)(self.context, &values)
+        function.call(self.context, &values)
     }
 
     /// A function that the catalog defines: the session computes it if it does nothing else.
@@ -129,7 +129,7 @@ impl Evaluation<'_> {
         let (left, right) = (self.value(left)?, self.value(right)?);
         let distinct = match (left.is_null(), right.is_null()) {
             (true, true) => false,
-            (false, false) => !matches!((equal.eval)(self.context, &[left, right])?, Datum::Bool(true)),
+            (false, false) => !matches!(equal.call(self.context, &[left, right])?, Datum::Bool(true)),
             _ => true,
         };
         Ok(Datum::Bool(distinct != negated))
@@ -145,7 +145,7 @@ impl Evaluation<'_> {
             let item = self.value(item)?;
             if item.is_null() {
                 unknown = true;
-            } else if matches!((equal.eval)(self.context, &[input.clone(), item])?, Datum::Bool(true)) {
+            } else if matches!(equal.call(self.context, &[input.clone(), item])?, Datum::Bool(true)) {
                 return Ok(Datum::Bool(!negated));
             }
         }

@@ -9,6 +9,7 @@ use datafusion::common::Result;
 use sql_error::{SqlError, SqlResult};
 use types::{
     Datum, Oid,
+    interrupt::{self, Polled},
     payload::{decode_payload, encode_payload},
 };
 
@@ -129,10 +130,10 @@ impl Collected {
         let mut builder = ColumnBuilder::new(self.spec.result.oid, range.len());
         for group in &self.groups[range] {
             let mut accumulator = (self.spec.function.accumulator)(&self.spec.args[..arity]);
-            for row in group.values().flatten() {
-                accumulator.update(&row[..arity])?;
-            }
-            builder.append(&accumulator.finish()?)?;
+            builder.append(&interrupt::catching(|| {
+                group.values().flatten().polled().try_for_each(|row| accumulator.update(&row[..arity]))?;
+                accumulator.finish()
+            })?)?;
         }
         Ok(builder.finish())
     }

@@ -9,7 +9,7 @@ use arrow::array::{ArrayRef, AsArray, BinaryArray, BooleanArray};
 use datafusion::common::Result;
 use sql_error::{SqlError, SqlResult};
 use types::{
-    Datum, Oid,
+    Datum, Oid, interrupt,
     payload::{decode_payload, encode_payload},
 };
 
@@ -187,9 +187,10 @@ impl Ordered {
             for arg in &mut args {
                 *arg = read_value(&mut row)?;
             }
-            accumulator.update(&args)?;
+            interrupt::check()?;
+            interrupt::catching(|| accumulator.update(&args))?;
         }
-        accumulator.finish()
+        interrupt::catching(|| accumulator.finish())
     }
 }
 

@@ -9,7 +9,7 @@ use arrow::{
 use datafusion::common::Result;
 use functions::Accumulator;
 use sql_error::SqlResult;
-use types::{Datum, Oid};
+use types::{Datum, Oid, interrupt};
 
 use super::{AggregateSpec, Groups};
 use crate::{builder::ColumnBuilder, column::Column, error::to_datafusion};
@@ -89,7 +89,8 @@ impl Rowwise {
             for (arg, column) in args.iter_mut().zip(&columns) {
                 *arg = column.datum(row)?;
             }
-            self.groups[*group].update(&args)?;
+            interrupt::check()?;
+            interrupt::catching(|| self.groups[*group].update(&args))?;
             if holds_values {
                 self.held.note(*group, &args, collects);
             }
@@ -104,7 +105,8 @@ impl Rowwise {
             for (value, column) in state.iter_mut().zip(&columns) {
                 *value = column.datum(row)?;
             }
-            self.groups[*group].merge(&state)?;
+            interrupt::check()?;
+            interrupt::catching(|| self.groups[*group].merge(&state))?;
             self.held.note(*group, &state, collects);
         }
         Ok(())
@@ -124,7 +126,7 @@ impl Rowwise {
     fn try_result(&self, range: Range<usize>) -> SqlResult<ArrayRef> {
         let mut builder = ColumnBuilder::new(self.spec.result.oid, range.len());
         for group in &self.groups[range] {
-            builder.append(&group.finish()?)?;
+            builder.append(&interrupt::catching(|| group.finish())?)?;
         }
         Ok(builder.finish())
     }

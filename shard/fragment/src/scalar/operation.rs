@@ -130,7 +130,7 @@ impl Operation {
     /// Evaluates one row.
     pub fn eval(&self, context: &EvalContext, types: &[SqlType], args: &[Datum], result: SqlType) -> SqlResult<Datum> {
         match self {
-            Self::Call(function) => (function.eval)(context, args),
+            Self::Call(function) => function.call(context, args),
             Self::Cast(kind) => registry::cast(context, &args[0], types[0], result, *kind),
             Self::FlooredQuotient => match args {
                 [Datum::Numeric(dividend), Datum::Numeric(divisor)] => {
@@ -142,7 +142,7 @@ impl Operation {
             Self::IsDistinct { equal, negated } => {
                 let distinct = match (args[0].is_null(), args[1].is_null()) {
                     (true, true) => false,
-                    (false, false) => !is_true(&(equal.eval)(context, args)?),
+                    (false, false) => !is_true(&equal.call(context, args)?),
                     _ => true,
                 };
                 Ok(Datum::Bool(distinct != *negated))
@@ -153,7 +153,7 @@ impl Operation {
                 Ok(if *negated { not(found) } else { found })
             }
             Self::Quantified { operator, all } => quantified(context, operator, *all, args),
-            Self::Array => array::construct(args, result),
+            Self::Array => array::construct(args, result)?.reserved(),
             Self::Subscript { indexes, slice } => array::subscript(args, indexes, *slice),
             Self::Row => types::Record::from_iter(types.iter().map(|t| t.oid).zip(args.iter().cloned())).checked(),
             Self::Raise(error) => Err(error.clone()),
@@ -201,7 +201,7 @@ fn apply(context: &EvalContext, function: &Function, left: &Datum, right: &Datum
     if function.strict && (left.is_null() || right.is_null()) {
         return Ok(Datum::Null);
     }
-    (function.eval)(context, &[left.clone(), right.clone()])
+    function.call(context, &[left.clone(), right.clone()])
 }
 
 /// Three-valued OR over items.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::{ArrayValue, Datum, Oid};
+use types::{ArrayValue, Datum, Oid, interrupt};
 
 use super::{check_equality, list, same, subscript_error};
 use crate::{
@@ -102,6 +102,7 @@ fn concatenate(args: &[Datum]) -> SqlResult<Datum> {
             format!("Arrays of {} and {} dimensions are not compatible for concatenation.", a.dims.len(), b.dims.len());
         return Err(incompatible(&detail));
     }
+    interrupt::reserve((a.values.len() + b.values.len()) * size_of::<Datum>())?;
     let values = a.values.iter().chain(&b.values).cloned().collect();
     Ok(Datum::Array(Arc::new(ArrayValue { element: a.element, dims, values })))
 }
@@ -178,6 +179,7 @@ fn fill(args: &[Datum]) -> SqlResult<Datum> {
         total.checked_mul(length).filter(|total| *total <= ELEMENTS_MAX).ok_or_else(too_large)
     };
     let count = lengths.iter().try_fold(usize::from(!lengths.is_empty()), multiply)?;
+    interrupt::reserve(count.saturating_mul(size_of::<Datum>() + value.heap_bytes()))?;
     let lower = |at: usize| lowers.as_ref().map_or(1, |lowers| lowers[at]);
     let dims = lengths.iter().enumerate().map(|(at, length)| (*length, lower(at))).collect();
     let dims = if count == 0 { Vec::new() } else { dims };

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::{ArrayValue, Datum, Oid, compare::compare};
+use types::{ArrayValue, Datum, Oid, compare::compare, interrupt};
 
 use super::{check_equality, list, same};
 use crate::{
@@ -21,11 +21,15 @@ const INTS: Oid = Oid(1007);
 /// Elements that are not NULL, in order, for searching in them by halving.
 fn sorted(array: &ArrayValue) -> Vec<&Datum> {
     let mut values: Vec<&Datum> = array.values.iter().filter(|value| !value.is_null()).collect();
-    values.sort_by(|a, b| compare(a, b));
+    values.sort_by(|a, b| {
+        interrupt::poll();
+        compare(a, b)
+    });
     values
 }
 
 fn has(sorted: &[&Datum], value: &Datum) -> bool {
+    interrupt::poll();
     sorted.binary_search_by(|candidate| compare(candidate, value)).is_ok()
 }
 

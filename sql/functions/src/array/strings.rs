@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use sql_error::SqlResult;
-use types::{Datum, Oid};
+use types::{Datum, Oid, interrupt::Polled};
 
 use super::list;
 use crate::{EvalContext, Function, table::function, text::write_output, value::mismatch};
@@ -22,7 +22,7 @@ fn join(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
     };
     let mut out = String::new();
     let mut first = true;
-    for value in &array.values {
+    for value in array.values.iter().polled() {
         if value.is_null() && null.is_none() {
             continue;
         }
@@ -48,14 +48,14 @@ pub(crate) fn parts(args: &[Datum]) -> SqlResult<Option<Vec<Datum>>> {
     };
     let pieces: Vec<&str> = match separator {
         _ if text.is_empty() => Vec::new(),
-        Datum::Null => text.split("").filter(|piece| !piece.is_empty()).collect(),
+        Datum::Null => text.split("").polled().filter(|piece| !piece.is_empty()).collect(),
         Datum::Text(separator) if separator.is_empty() => vec![text],
-        Datum::Text(separator) => text.split(&**separator).collect(),
+        Datum::Text(separator) => text.split(&**separator).polled().collect(),
         _ => return Err(mismatch(args)),
     };
     let null = if let Datum::Text(null) = null { Some(&**null) } else { None };
     let part = |piece: &str| if Some(piece) == null { Datum::Null } else { Datum::text(piece) };
-    Ok(Some(pieces.into_iter().map(part).collect()))
+    Ok(Some(pieces.into_iter().polled().map(part).collect()))
 }
 
 fn split(args: &[Datum]) -> SqlResult<Datum> {

@@ -7,8 +7,9 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     ArrayValue, CastContext, Datum, Interval, Numeric, Oid, SqlType,
     datetime::{self, DAY_MICROS, Now, local_to_utc, offset_at},
+    interrupt::{self, Polled},
     names::known_names,
-    text::{check_domain, fit, parse_datum, write_text},
+    text::{check_domain, fit, jsonb_value, parse_datum, write_text},
     type_names::type_name,
 };
 
@@ -20,6 +21,10 @@ pub fn cast(value: &Datum, from: SqlType, to: SqlType, context: CastContext, env
     if value.is_null() {
         return Ok(Datum::Null);
     }
+    interrupt::catching(|| cast_value(value, from, to, context, env))
+}
+
+fn cast_value(value: &Datum, from: SqlType, to: SqlType, context: CastContext, env: &EvalContext) -> SqlResult<Datum> {
     let converted = match (element_of(from.oid), to.oid.element_type()) {
         (Some(from), Some(element)) => {
             let element = SqlType::with_modifier(element, to.modifier);
@@ -45,7 +50,8 @@ fn cast_array(
         // From the catalog's vectors, whose elements stay as they are.
         return Ok(value.clone());
     }
-    let values = array.values.iter().map(|value| cast(value, from, element, context, env)).collect::<SqlResult<_>>()?;
+    let values =
+        array.values.iter().polled().map(|value| cast(value, from, element, context, env)).collect::<SqlResult<_>>()?;
     Ok(Datum::Array(Arc::new(ArrayValue { element: element.oid, dims: array.dims.clone(), values })))
 }
 
@@ -323,7 +329,7 @@ fn from_jsonb(text: &str, to: SqlType, context: CastContext, env: &EvalContext) 
     if !numeric && to.oid != Oid::BOOL {
         return Ok(None);
     }
-    let value: Value = serde_json::from_str(text).map_err(|error| SqlError::internal(error.to_string()))?;
+    let value = jsonb_value(text)?;
     let kind = match &value {
         Value::Number(number) if numeric => {
             let number = Datum::Numeric(Numeric::parse(number.as_str())?);

@@ -6,6 +6,7 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     ArrayValue, Datum, Oid,
     extended::{Lquery, Ltree, Ltxtquery, Variant},
+    interrupt::Polled,
 };
 
 use crate::{
@@ -60,7 +61,7 @@ fn index(tree: &Ltree, wanted: &Ltree, from: i32) -> i32 {
     if wanted.is_empty() {
         return -1;
     }
-    let found = labels.windows(wanted.len()).zip(0..).skip(from as usize).find(|(part, _)| *part == wanted);
+    let found = labels.windows(wanted.len()).zip(0..).skip(from as usize).polled().find(|(part, _)| *part == wanted);
     found.map_or(-1, |(_, at)| at)
 }
 

@@ -73,7 +73,7 @@ pub(super) fn pairs(store: &Hstore) -> Vec<Vec<u8>> {
 }
 
 pub(super) fn parse(text: &str) -> SqlResult<Value> {
-    serde_json::from_str(text).map_err(|error| SqlError::internal(format!("damaged jsonb: {error}")))
+    types::text::jsonb_value(text)
 }
 
 /// What `?` finds: keys of an object, strings of an array, or the string itself.

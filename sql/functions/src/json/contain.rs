@@ -2,7 +2,11 @@
 
 use serde_json::Value;
 use sql_error::SqlResult;
-use types::{ArrayValue, Datum, Oid, compare::compare_json_values};
+use types::{
+    ArrayValue, Datum, Oid,
+    compare::compare_json_values,
+    interrupt::{self, Polled},
+};
 
 use super::parse;
 use crate::{
@@ -16,6 +20,7 @@ const TEXTS: Oid = Oid(1009);
 
 /// Whether `whole` has all of `part`: members of objects by key, elements of arrays in any place and number.
 fn contains(whole: &Value, part: &Value) -> bool {
+    interrupt::poll();
     match (whole, part) {
         (Value::Object(whole), Value::Object(part)) => {
             part.iter().all(|(key, value)| whole.get(key).is_some_and(|found| contains(found, value)))
@@ -44,7 +49,7 @@ fn contains_text(whole: JsonText<'_>, part: JsonText<'_>) -> SqlResult<bool> {
 fn has_key(json: &Value, key: &str) -> bool {
     match json {
         Value::Object(members) => members.contains_key(key),
-        Value::Array(elements) => elements.iter().any(|element| element.as_str() == Some(key)),
+        Value::Array(elements) => elements.iter().polled().any(|element| element.as_str() == Some(key)),
         Value::String(text) => text == key,
         _ => false,
     }

@@ -22,17 +22,12 @@ pub use populate::json_record;
 pub(crate) use populate::{RECORDS, objects, parse_as, populated};
 use serde_json::Value;
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::text::write_jsonb;
+use types::text::{jsonb_value as parse, write_jsonb};
 pub(crate) use write::{iso_8601, write_json, write_key};
 
 /// 22023.
 pub(crate) fn invalid(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::InvalidParameterValue, message)
-}
-
-/// The value of jsonb text, which is valid by construction.
-fn parse(text: &str) -> SqlResult<Value> {
-    serde_json::from_str(text).map_err(|error| SqlError::internal(format!("damaged jsonb: {error}")))
 }
 
 /// The text of a jsonb value.

@@ -3,7 +3,7 @@
 use base64::{Engine, engine::general_purpose::STANDARD};
 use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::Oid;
+use types::{Oid, interrupt::Polled};
 
 use super::measure::{bytes_window, negative_length};
 use crate::{
@@ -43,7 +43,7 @@ fn encode(bytes: &[u8], encoding: &str) -> SqlResult<String> {
 /// NUL and bytes above 127 as octal escapes.
 fn escape(bytes: &[u8]) -> String {
     let mut out = String::with_capacity(bytes.len());
-    for byte in bytes {
+    for byte in bytes.iter().polled() {
         match byte {
             b'\\' => out.push_str("\\\\"),
             1..=127 => out.push(char::from(*byte)),

@@ -1,9 +1,12 @@
 //! Strings made from strings: case, padding, trimming, replacement.
 
+use std::collections::BTreeMap;
+
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Oid,
     case::{lower, lower_char, upper, upper_char},
+    interrupt::{self, Polled},
 };
 
 use crate::{
@@ -25,7 +28,7 @@ fn initcap(text: &str) -> String {
         inside = c.is_alphanumeric();
         changed
     };
-    text.chars().map(change).collect()
+    text.chars().polled().map(change).collect()
 }
 
 /// 54000.
@@ -34,7 +37,7 @@ pub(super) fn too_long() -> SqlError {
 }
 
 fn padding(missing: usize, fill: &str) -> String {
-    fill.chars().cycle().take(missing).collect()
+    fill.chars().cycle().take(missing).polled().collect()
 }
 
 /// Text cut or filled to a length, on the left or right.
@@ -47,6 +50,7 @@ fn pad(text: &str, length: i32, fill: &str, left: bool) -> SqlResult<String> {
     if present >= length || fill.is_empty() {
         return Ok(text.chars().take(length).collect());
     }
+    interrupt::reserve(length)?;
     let filling = padding(length - present, fill);
     Ok(if left { filling + text } else { text.to_owned() + &filling })
 }
@@ -56,6 +60,7 @@ fn repeat(text: &str, count: i32) -> SqlResult<String> {
     if text.len().saturating_mul(count) > BYTES_MAX {
         return Err(too_long());
     }
+    interrupt::reserve(text.len() * count)?;
     Ok(text.repeat(count))
 }
 
@@ -68,28 +73,34 @@ fn replace(text: &str, from: &str, to: &str) -> SqlResult<String> {
         if grown.saturating_add(text.len()) > BYTES_MAX {
             return Err(SqlError::new(SqlState::ProgramLimitExceeded, "out of memory"));
         }
+        interrupt::reserve(grown + text.len())?;
     }
     Ok(text.replace(from, to))
 }
 
 /// Replaces each character of `from` by the one at its place in `to`; without one it goes.
 fn translate(text: &str, from: &str, to: &str) -> String {
-    let to: Vec<char> = to.chars().collect();
-    let change = |c: char| match from.chars().position(|other| other == c) {
-        None => Some(c),
-        Some(at) => to.get(at).copied(),
-    };
-    text.chars().filter_map(change).collect()
+    let replacements = to.chars().map(Some).chain(std::iter::repeat(None));
+    let mut changes = BTreeMap::new();
+    for (c, replacement) in from.chars().zip(replacements).polled() {
+        changes.entry(c).or_insert(replacement);
+    }
+    text.chars().polled().filter_map(|c| changes.get(&c).copied().unwrap_or(Some(c))).collect()
 }
 
 fn trim<'a>(text: &'a str, set: &str, left: bool, right: bool) -> &'a str {
-    let in_set = |c: char| set.contains(c);
+    let in_set = |c: char| {
+        interrupt::poll_after(set.len());
+        set.contains(c)
+    };
     let text = if left { text.trim_start_matches(in_set) } else { text };
     if right { text.trim_end_matches(in_set) } else { text }
 }
 
 fn trim_bytes(bytes: &[u8], set: &[u8], left: bool, right: bool) -> Vec<u8> {
-    let kept = |byte: &u8| !set.contains(byte);
+    let mut in_set = [false; 256];
+    set.iter().for_each(|byte| in_set[usize::from(*byte)] = true);
+    let kept = |byte: &u8| !in_set[usize::from(*byte)];
     let start = if left { bytes.iter().position(kept).unwrap_or(bytes.len()) } else { 0 };
     let end = if right { bytes.iter().rposition(kept).map_or(start, |at| at + 1) } else { bytes.len() };
     bytes[start..end.max(start)].to_vec()

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use sql_error::SqlResult;
-use types::{Datum, Extended, Oid, SqlType, text::write_text};
+use types::{Datum, Extended, Oid, SqlType, interrupt, text::write_text};
 
 use crate::{
     EvalContext, Function,
@@ -57,10 +57,16 @@ pub(crate) fn write_as_text(env: &EvalContext, value: &Datum, out: &mut String) 
 }
 
 fn join(a: &str, b: &str) -> Arc<str> {
+    interrupt::poll_room(a.len() + b.len());
     let mut joined = String::with_capacity(a.len() + b.len());
     joined.push_str(a);
     joined.push_str(b);
     joined.into()
+}
+
+fn join_bytes(a: &[u8], b: &[u8]) -> Vec<u8> {
+    interrupt::poll_room(a.len() + b.len());
+    [a, b].concat()
 }
 
 fn concat_any(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
@@ -76,5 +82,5 @@ pub(crate) static CONCAT: &[Function] = &[
     operator("textcat", "||", &[Oid::TEXT; 2], Oid::TEXT, |_, args| two(args, join)),
     operator("textanycat", "||", &[Oid::TEXT, Oid::ANYNONARRAY], Oid::TEXT, concat_any).stable(),
     operator("anytextcat", "||", &[Oid::ANYNONARRAY, Oid::TEXT], Oid::TEXT, concat_any).stable(),
-    operator("byteacat", "||", &[Oid::BYTEA; 2], Oid::BYTEA, |_, args| two(args, |a: &[u8], b: &[u8]| [a, b].concat())),
+    operator("byteacat", "||", &[Oid::BYTEA; 2], Oid::BYTEA, |_, args| two(args, join_bytes)),
 ];

@@ -80,10 +80,7 @@ pub(crate) fn position(text: &str, part: &str) -> i32 {
 }
 
 fn bytes_position(bytes: &[u8], part: &[u8]) -> i32 {
-    if part.is_empty() {
-        return 1;
-    }
-    bytes.windows(part.len()).position(|window| window == part).map_or(0, |at| at as i32 + 1)
+    memchr::memmem::find(bytes, part).map_or(0, |at| at as i32 + 1)
 }
 
 fn split_part(text: &str, separator: &str, number: i32) -> SqlResult<String> {

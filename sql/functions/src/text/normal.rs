@@ -1,7 +1,7 @@
 //! Unicode normal forms.
 
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::Oid;
+use types::{Oid, interrupt::Polled};
 use unicode_normalization::UnicodeNormalization;
 
 use crate::{
@@ -14,10 +14,10 @@ const T: Oid = Oid::TEXT;
 
 fn normalize(text: &str, form: &str) -> SqlResult<String> {
     Ok(match form.to_ascii_uppercase().as_str() {
-        "NFC" => text.nfc().collect(),
-        "NFD" => text.nfd().collect(),
-        "NFKC" => text.nfkc().collect(),
-        "NFKD" => text.nfkd().collect(),
+        "NFC" => text.chars().polled().nfc().collect(),
+        "NFD" => text.chars().polled().nfd().collect(),
+        "NFKC" => text.chars().polled().nfkc().collect(),
+        "NFKD" => text.chars().polled().nfkd().collect(),
         _ => {
             let message = format!("invalid normalization form: {form}");
             return Err(SqlError::new(SqlState::InvalidParameterValue, message));

@@ -129,6 +129,8 @@ impl Formatter<'_> {
         if missing > 1 << 29 {
             return Err(super::change::too_long());
         }
+        types::interrupt::check()?;
+        types::interrupt::reserve(missing)?;
         let padding = " ".repeat(missing);
         if specifier.left || width < 0 {
             self.out.push_str(&text);

@@ -75,7 +75,7 @@ impl Run<'_> {
 
     fn start(self, function: &SetFunction, args: &[Datum]) -> SqlResult<std::iter::Fuse<SetRows>> {
         let has_none = function.strict && args.iter().any(Datum::is_null);
-        let rows = if has_none { Box::new(std::iter::empty()) } else { (function.eval)(self.session, args)? };
+        let rows = if has_none { Box::new(std::iter::empty()) } else { function.call(self.session, args)? };
         Ok(rows.fuse())
     }
 }

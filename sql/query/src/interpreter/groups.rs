@@ -5,7 +5,11 @@ use ahash::{AHashMap, AHashSet};
 use functions::Accumulator;
 use plan::{AggregateCall, Expr, SortKey};
 use sql_error::SqlResult;
-use types::{Datum, SqlType, ordered::write_value as canonical_key};
+use types::{
+    Datum, SqlType,
+    interrupt::{self, Polled},
+    ordered::write_value as canonical_key,
+};
 
 use super::{
     frames::Row,
@@ -135,7 +139,7 @@ impl<'c> Call<'c> {
             return Ok(());
         }
         if self.order.is_empty() {
-            return state.accumulator.update(&args);
+            return interrupt::catching(|| state.accumulator.update(&args));
         }
         let keys = self.order.iter().map(|key| context.value(&key.expr, row)).collect::<SqlResult<_>>()?;
         state.waiting.push((keys, args));
@@ -147,8 +151,10 @@ impl<'c> Call<'c> {
         if self.call.distinct {
             waiting.dedup_by(|a, b| compare_by(&self.order, &a.0, &b.0).is_eq());
         }
-        waiting.iter().try_for_each(|(_, args)| accumulator.update(args))?;
-        accumulator.finish()
+        interrupt::catching(|| {
+            waiting.iter().polled().try_for_each(|(_, args)| accumulator.update(args))?;
+            accumulator.finish()
+        })
     }
 }
 

@@ -98,7 +98,7 @@ impl Lower<'_> {
         let input = if keeps_order { input } else { self.in_parallel(input) };
         let has_large_state = estimated_groups >= LARGE_ROWS
             || (!groups.is_empty() && calls.iter().any(|call| call.distinct || !call.order_by.is_empty()));
-        let finishers = if has_large_state { self.statement.task.session_config().target_partitions() } else { 1 };
+        let finishers = if has_large_state { self.statement.task().session_config().target_partitions() } else { 1 };
         let physical = Physical { finishers, ..self.physical(&input.plan.schema(), groups, calls)? };
         let immutable = groups.iter().all(is_immutable) && calls.iter().all(is_pushable);
         let text = self.note(|| describe(groups, calls, over));

@@ -129,7 +129,7 @@ impl<'a> Lower<'a> {
     /// The same rows in one partition for each core, those with equal keys together.
     fn divided(&self, input: Lowered, keys: Vec<PhysicalExprRef>) -> SqlResult<Lowered> {
         let Lowered { plan, note } = self.in_parallel(input);
-        let by_keys = Partitioning::Hash(keys, self.statement.task.session_config().target_partitions());
+        let by_keys = Partitioning::Hash(keys, self.statement.task().session_config().target_partitions());
         Ok(Lowered { plan: Arc::new(RepartitionExec::try_new(plan, by_keys).map_err(crate::context::failed)?), note })
     }
 

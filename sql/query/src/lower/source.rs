@@ -195,7 +195,7 @@ impl Lower<'_> {
         let plan = match constants {
             Some(rows) => {
                 let types = types_of(columns);
-                let size = self.statement.task.session_config().batch_size();
+                let size = self.statement.task().session_config().batch_size();
                 let batches = rows.chunks(size).map(|rows| batch_of(&schema, &types, rows));
                 let shared = Shared::ready(batches.collect::<SqlResult<_>>()?);
                 OperatorExec::new(SharedScan(Arc::new(shared)), Vec::new(), schema)

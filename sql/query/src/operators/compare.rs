@@ -78,7 +78,7 @@ impl Comparison {
                 unknown = true;
                 continue;
             }
-            match (operator.eval)(context, &[input.clone(), value.clone()])? {
+            match operator.call(context, &[input.clone(), value.clone()])? {
                 Datum::Bool(holds) if holds == any => return Ok(Some(any)),
                 Datum::Bool(_) => {}
                 _ => unknown = true,

@@ -82,7 +82,7 @@ impl Kept {
     }
 
     async fn read(&self, statement: &Arc<Statement>, scope: &Scope) -> Option<Held> {
-        let memory = MemoryConsumer::new("Materialize").register(statement.task.memory_pool());
+        let memory = MemoryConsumer::new("Materialize").register(statement.task().memory_pool());
         let mut found = scope.clone();
         let (mut bytes, mut count) = (0, 0);
         for (id, rel) in &self.inputs {

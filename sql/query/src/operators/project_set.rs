@@ -142,7 +142,7 @@ impl Run {
             if call.function.strict && values.iter().any(Datum::is_null) {
                 return Ok(None);
             }
-            (call.function.eval)(&self.statement.eval, &values).map(Some)
+            call.function.call(&self.statement.eval, &values).map(Some)
         };
         self.calls.iter().zip(args).map(call).collect()
     }

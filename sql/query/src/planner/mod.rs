@@ -66,7 +66,7 @@ fn start_rewritten(
     pruning: Pruning,
 ) -> SqlResult<SendableRecordBatchStream> {
     let plan = lowered(Lower::new(statement, false).fetching_keys(true), scope, (rel, None), pruning)?.plan;
-    execute_stream(plan, Arc::clone(&statement.task)).map_err(failed)
+    execute_stream(plan, statement.task()).map_err(failed)
 }
 
 /// Plans a rewritten relation, whose reader may stop after about `first_rows` rows. The plan has one partition.

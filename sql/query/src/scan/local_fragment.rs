@@ -35,7 +35,7 @@ pub(super) fn run(
     counted: Option<Counted>,
 ) -> SqlResult<SendableRecordBatchStream> {
     let encoded = encode_fragment(plan, &statement.eval)?;
-    let (source, task) = (KvSource { statement: Arc::clone(statement), counted }, Arc::clone(&statement.task));
+    let (source, task) = (KvSource { statement: Arc::clone(statement), counted }, statement.task());
     let Some(leaf) = row_by_row(plan).and_then(|(plan, _)| leaf_of(&plan)) else {
         return decode_fragment(&encoded, Arc::new(source))?.execute(0, task).map_err(failed);
     };
@@ -76,7 +76,7 @@ impl KvSource {
         let (spec, schema) = (leaf.spec(), leaf.batch_schema());
         let columns: Vec<ScanColumn> = spec.columns.iter().map(|(_, column)| column.clone()).collect();
         let left = spec.limit.unwrap_or(usize::MAX);
-        let batch_rows = self.statement.task.session_config().batch_size().min(left).max(1);
+        let batch_rows = self.statement.task().session_config().batch_size().min(left).max(1);
         let rows = LeafRows {
             statement: Arc::clone(&self.statement),
             counted: self.counted,

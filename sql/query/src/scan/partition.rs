@@ -195,7 +195,7 @@ impl PartitionReader {
     }
 
     fn join_here(&mut self) -> SqlResult<()> {
-        let task = Arc::clone(&self.exec.statement().task);
+        let task = self.exec.statement().task();
         self.apart = Some(self.exec.apart(self.partition)?.execute(0, task).map_err(failed)?);
         Ok(())
     }
@@ -219,7 +219,7 @@ impl PartitionReader {
             wire::Fragment { further_shards, ..request(&self.exec, &plan, &part, route.as_ref(), past_index)? };
         statement.traffic().add_fragment();
         let stream = statement.queries.fragments.fragment(node, request);
-        let reservation = MemoryConsumer::new("rows of a fragment").register(statement.task.memory_pool());
+        let reservation = MemoryConsumer::new("rows of a fragment").register(statement.task().memory_pool());
         let entry = self.exec.figures().sent(route.as_ref().map_or(proto::ShardId(0), |route| route.shard), node);
         let (held, resume) = Default::default();
         let follower = past_index > 0;

@@ -46,7 +46,7 @@ fn borders(blocks: Vec<(Bytes, u64)>, ranges: usize) -> Vec<Bytes> {
 
 /// The ascending spans of each partition. A shard's are divided if this node has a replica of it, which knows their sizes.
 pub(super) fn divide(statement: &Statement, parts: &[Part]) -> Option<Vec<Vec<wire::Span>>> {
-    let (queries, cores) = (&statement.queries, statement.task.session_config().target_partitions());
+    let (queries, cores) = (&statement.queries, statement.task().session_config().target_partitions());
     let map = queries.client.ranges();
     let mut turns: BTreeMap<NodeId, usize> = BTreeMap::new();
     let mut partitions: BTreeMap<(NodeId, usize), Vec<wire::Span>> = BTreeMap::new();

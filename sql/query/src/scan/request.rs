@@ -42,7 +42,7 @@ pub(super) fn request(
         read_ts: statement.view.read_ts,
         plan: encode_fragment(plan, &statement.eval)?,
         overlay,
-        batch_rows: statement.task.session_config().batch_size() as u32,
+        batch_rows: statement.task().session_config().batch_size() as u32,
         key_filters: exec.key_filters().encode(),
         further_shards: Vec::new(),
         workload: statement.workload.clone(),

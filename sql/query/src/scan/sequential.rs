@@ -22,7 +22,7 @@ pub(crate) fn sequential(plan: &Arc<dyn ExecutionPlan>, statement: &Statement) -
     let gather = plan.downcast_ref::<CoalescePartitionsExec>().filter(|gather| gather.fetch().is_none())?;
     let scan = Arc::clone(gather.input());
     scan.downcast_ref::<ShardScanExec>()?;
-    let (task, shards) = (Arc::clone(&statement.task), scan.output_partitioning().partition_count());
+    let (task, shards) = (statement.task(), scan.output_partitioning().partition_count());
     let rows = stream::iter(0..shards).map(move |shard| scan.execute(shard, Arc::clone(&task))).try_flatten();
     Some(Box::pin(RecordBatchStreamAdapter::new(plan.schema(), rows)))
 }

@@ -196,7 +196,7 @@ impl Run {
             _ if keys.len() == 1 => (hstore_assign(), vec![before, value]),
             _ => return Err(SqlError::new(SqlState::FeatureNotSupported, "hstore allows only one subscript")),
         };
-        (function.eval)(&inner.eval, &[first, keys].concat())
+        function.call(&inner.eval, &[first, keys].concat())
     }
 
     /// FOREACH gives the fields of an element to a row variable or a list of variables, and all of it to any other.

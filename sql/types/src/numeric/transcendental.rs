@@ -96,7 +96,7 @@ fn twice_atanh(z: BigInt, bits: u64) -> BigInt {
 fn ln_two(bits: u64) -> BigInt {
     /// Enough for results of a hundred digits.
     const KEPT_BITS: u64 = 512;
-    static KEPT: LazyLock<BigInt> = LazyLock::new(|| computed(KEPT_BITS));
+    static KEPT: LazyLock<BigInt> = LazyLock::new(|| crate::interrupt::unwatched(|| computed(KEPT_BITS)));
     fn computed(bits: u64) -> BigInt {
         twice_atanh((BigInt::one() << bits) / 3_u32, bits)
     }

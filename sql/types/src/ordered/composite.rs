@@ -4,7 +4,7 @@
 
 use num_bigint::{BigInt, Sign};
 use serde_json::Value;
-use sql_error::{SqlError, SqlResult};
+use sql_error::SqlResult;
 
 use super::{write_bytes, write_value};
 use crate::{ArrayValue, Datum, Interval, Numeric, Oid, SqlType};
@@ -119,9 +119,7 @@ fn write_element(oid: Oid, value: &Datum, out: &mut Vec<u8>) -> SqlResult<()> {
 }
 
 pub(super) fn write_jsonb(text: &str, out: &mut Vec<u8>) -> SqlResult<()> {
-    let value: Value =
-        serde_json::from_str(text).map_err(|error| SqlError::internal(format!("a jsonb value is damaged: {error}")))?;
-    write_json(&value, out);
+    write_json(&crate::text::jsonb_value(text)?, out);
     Ok(())
 }
 

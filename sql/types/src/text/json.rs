@@ -3,10 +3,37 @@
 //! json keeps its text; jsonb is normalized as PostgreSQL prints it: keys ordered by length and bytes, the last of equal
 //! keys kept, one space after colons and commas, numbers as numerics.
 
+use std::io::{self, BufReader, Read};
+
 use serde_json::Value;
 use sql_error::{SqlError, SqlResult, SqlState};
 
-use crate::Numeric;
+use crate::{Numeric, interrupt, json_scan};
+
+/// Text that is parsed without a look whether to go on. Its tree may take thirty times as much memory.
+const UNPOLLED_BYTES_MAX: usize = 1 << 20;
+
+/// Hands text to the parser, which has no other place to poll.
+struct PolledText<'t>(&'t [u8]);
+
+impl Read for PolledText<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        interrupt::poll();
+        self.0.read(buffer)
+    }
+}
+
+fn tree(text: &str) -> serde_json::Result<Value> {
+    if text.len() <= UNPOLLED_BYTES_MAX {
+        return serde_json::from_str(text);
+    }
+    serde_json::from_reader(BufReader::new(PolledText(text.as_bytes())))
+}
+
+/// The tree of a jsonb value, whose text was checked when it was made.
+pub fn jsonb_value(text: &str) -> SqlResult<Value> {
+    tree(text).map_err(|error| SqlError::internal(format!("a jsonb value is damaged: {error}")))
+}
 
 /// Checks that text is JSON.
 pub fn check_json(text: &str, kind: &str) -> SqlResult<()> {
@@ -22,7 +49,7 @@ pub fn normalize_jsonb(text: &str) -> SqlResult<String> {
 }
 
 fn parse(text: &str, kind: &str) -> SqlResult<Value> {
-    serde_json::from_str(text).map_err(|error| {
+    tree(text).map_err(|error| {
         let state = SqlState::InvalidTextRepresentation;
         if error.to_string().contains("recursion limit") {
             return SqlError::new(SqlState::StatementTooComplex, "stack depth limit exceeded");
@@ -53,6 +80,7 @@ fn token_at(text: &str, line: usize, column: usize) -> String {
 
 /// Writes a value in jsonb's form.
 pub fn write(value: &Value, out: &mut String) -> SqlResult<()> {
+    interrupt::poll();
     match value {
         Value::Null => out.push_str("null"),
         Value::Bool(value) => out.push_str(if *value { "true" } else { "false" }),
@@ -87,20 +115,6 @@ fn write_string(text: &str, out: &mut String) -> SqlResult<()> {
         return Err(SqlError::new(SqlState::UntranslatableCharacter, "unsupported Unicode escape sequence")
             .with_detail("\\u0000 cannot be converted to text."));
     }
-    out.push('"');
-    for c in text.chars() {
-        match c {
-            '"' => out.push_str("\\\""),
-            '\\' => out.push_str("\\\\"),
-            '\n' => out.push_str("\\n"),
-            '\r' => out.push_str("\\r"),
-            '\t' => out.push_str("\\t"),
-            '\u{8}' => out.push_str("\\b"),
-            '\u{c}' => out.push_str("\\f"),
-            c if u32::from(c) < 0x20 => out.push_str(&format!("\\u{:04x}", u32::from(c))),
-            c => out.push(c),
-        }
-    }
-    out.push('"');
+    json_scan::write_string(text, out);
     Ok(())
 }

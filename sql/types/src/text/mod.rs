@@ -18,7 +18,7 @@ mod tests;
 pub use array::{parse_array, write_array};
 pub use bytes::{parse as parse_bytea, parse_escaped as parse_bytea_escaped};
 pub use character::{fit_length, pad_bpchar, truncate_name};
-pub use json::{check_json, normalize_jsonb, write as write_jsonb};
+pub use json::{check_json, jsonb_value, normalize_jsonb, write as write_jsonb};
 pub use modifier::fit;
 pub use number::{fit_numeric, parse_bool, parse_float8, plain_digits, write_float4, write_float8};
 pub(crate) use number::{parse_float4, parse_int, write_double};

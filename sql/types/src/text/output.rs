@@ -7,10 +7,11 @@ use super::{
     bytes,
     number::{write_double, write_single},
 };
-use crate::{ArrayValue, Datum, FormatSettings, Oid, SqlType, datetime, type_names::label_mark};
+use crate::{ArrayValue, Datum, FormatSettings, Oid, SqlType, datetime, interrupt, type_names::label_mark};
 
 /// Writes a value as its type's output function does; nothing for NULL, which has no text.
 pub fn write_text(value: &Datum, sql_type: SqlType, settings: &FormatSettings, out: &mut String) {
+    interrupt::poll();
     // Writing to a string cannot fail.
     macro_rules! put {
         ($($arg:tt)*) => { write!(out, $($arg)*).expect("a string takes every write") };

@@ -124,7 +124,7 @@ impl DictionaryDescriptor {
     /// # Errors
     /// Its options or files make no sense.
     pub(super) fn words(&self, catalog: &impl SearchCatalog) -> SqlResult<Arc<Words>> {
-        self.words.0.get_or_init(|| Words::read(self, catalog).map(Arc::new)).clone()
+        self.words.0.get_or_init(|| crate::interrupt::unwatched(|| Words::read(self, catalog)).map(Arc::new)).clone()
     }
 
     /// Whether it can be used.

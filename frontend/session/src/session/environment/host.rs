@@ -331,7 +331,8 @@ fn not_a_sequence(name: &str) -> SqlError {
 
 /// Waits for something short inside a function, which cannot await.
 pub(crate) fn wait<T>(work: impl Future<Output = T>) -> T {
-    governor::idle(|| tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(work)))
+    let block = || tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(work));
+    types::interrupt::uninterrupted(|| governor::idle(block))
 }
 
 impl Host for SessionHost {

@@ -171,7 +171,7 @@ impl Values<'_> {
 }
 
 fn apply(function: &Function, eval: &EvalContext, value: &Datum, offset: &Datum) -> SqlResult<Datum> {
-    (function.eval)(eval, &[value.clone(), offset.clone()])
+    function.call(eval, &[value.clone(), offset.clone()])
 }
 
 fn out_of_range(state: SqlState) -> bool {

@@ -29,17 +29,18 @@ pub(super) struct Aggregation<'a> {
 impl Aggregation<'_> {
     /// Appends the aggregate's value for each of the partition's rows.
     pub(super) fn compute(&self, frames: &Frames<'_>, rows: usize, builder: &mut ColumnBuilder) -> SqlResult<()> {
-        match (frames.excludes(), self.is_associative()) {
+        interrupt::catching(|| match (frames.excludes(), self.is_associative()) {
             (false, _) => self.over_whole_frames(frames, rows, builder),
             (true, true) => self.over_parts(frames, rows, builder),
             (true, false) => self.over_parts_anew(frames, rows, builder),
-        }
+        })
     }
 
     fn over_whole_frames(&self, frames: &Frames<'_>, rows: usize, builder: &mut ColumnBuilder) -> SqlResult<()> {
         let mut queue = Queue::new(self);
         let mut value = queue.finish()?;
         for row in 0..rows {
+            interrupt::check()?;
             let frame = frames.of(row)?;
             if frame != queue.rows {
                 queue.move_to(frame)?;

@@ -1,6 +1,7 @@
 //! What lies within the corners of a polygon.
 
 use super::{Path, Point, Polygon, Rectangle, Segment, measure::fuzzy};
+use crate::interrupt::Polled;
 
 /// How often the border goes around a point; `None` if the point lies on it.
 ///
@@ -53,7 +54,7 @@ impl Polygon {
     /// Its sides, beginning with the one from the last corner to the first.
     pub fn sides(&self) -> impl Iterator<Item = Segment> {
         let before = self.0.last().into_iter().chain(&self.0);
-        before.zip(&self.0).map(|(a, b)| Segment([*a, *b]))
+        before.zip(&self.0).polled().map(|(a, b)| Segment([*a, *b]))
     }
 
     pub fn overlaps(&self, other: &Self) -> bool {
@@ -97,7 +98,7 @@ impl Path {
     /// Its segments; a closed path begins with the one from the last point to the first.
     pub fn segments(&self) -> impl Iterator<Item = Segment> {
         let before = self.points.last().filter(|_| self.closed).into_iter().chain(&self.points);
-        before.zip(self.points.iter().skip(usize::from(!self.closed))).map(|(a, b)| Segment([*a, *b]))
+        before.zip(self.points.iter().skip(usize::from(!self.closed))).polled().map(|(a, b)| Segment([*a, *b]))
     }
 
     pub fn contains(&self, point: &Point) -> bool {

@@ -98,6 +98,7 @@ impl Wanted {
 
     /// Whether a label of a path is what is wanted.
     pub(super) fn fits(&self, label: &str) -> bool {
+        crate::interrupt::poll();
         if !self.words {
             return self.is_like(&self.text, label);
         }

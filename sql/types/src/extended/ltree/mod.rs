@@ -14,7 +14,7 @@ pub use search::Ltxtquery;
 use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{ExtendedValue, Reading};
-use crate::{FormatSettings, Oid, SqlType, payload::Reader as PayloadReader, wire::WireReader};
+use crate::{FormatSettings, Oid, SqlType, interrupt::Polled, payload::Reader as PayloadReader, wire::WireReader};
 
 /// Labels that a path, or a pattern, may have.
 const LEVELS_MAX: usize = 65_535;
@@ -56,7 +56,7 @@ impl Ltree {
 
     pub fn labels(&self) -> impl Iterator<Item = &str> {
         // An empty path has none, and no label is empty.
-        self.0.split('.').filter(|label| !label.is_empty())
+        self.0.split('.').polled().filter(|label| !label.is_empty())
     }
 }
 

@@ -45,6 +45,7 @@ impl Lquery {
 
 impl Item {
     fn fits(&self, label: &str) -> bool {
+        crate::interrupt::poll();
         self.labels.is_empty() || self.labels.iter().any(|wanted| wanted.fits(label)) != self.is_not
     }
 

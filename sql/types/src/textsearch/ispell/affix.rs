@@ -54,7 +54,8 @@ impl Mask {
                 count >= places.len() && places.iter().zip(word.chars().skip(skipped)).all(|(place, c)| place.takes(c))
             }
             Self::Pattern(pattern, compiled) => {
-                compiled.get_or_init(|| Regex::new(pattern).ok()).as_ref().is_some_and(|regex| regex.is_match(word))
+                let regex = compiled.get_or_init(|| crate::interrupt::unwatched(|| Regex::new(pattern).ok()));
+                regex.as_ref().is_some_and(|regex| regex.is_match(word))
             }
         }
     }
