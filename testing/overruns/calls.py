@@ -26,7 +26,7 @@ TIMEOUT_SECONDS, OVERRUN_SECONDS, MEGABYTES_MAX = 0.3, 1.0, 1280
 # Of the combinations in which several arguments are awkward at once.
 COMBINATIONS_MAX = 100
 # Arguments of this length and more are stored, so that making them takes nothing from the time of a call.
-STORED_LENGTH = 24
+STORED_LENGTH = 18
 # Nobody can call functions with these, or only with a text that a cast is called with, too.
 UNCALLABLE = {"internal", "cstring", "cstring[]", "pg_ddl_command", "pg_node_tree", "unknown", "anyenum", "void"}
 # They end the session that calls them.

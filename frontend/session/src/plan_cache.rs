@@ -3,13 +3,15 @@
 use std::sync::Arc;
 
 use executable::Plan;
-use quick_cache::sync::Cache;
+use quick_cache::{Weighter, sync::Cache};
 use types::Oid;
 
 use crate::session::Prepared;
 
-/// Statements kept. A plan takes a few kilobytes.
+/// Statements kept. Most take a few kilobytes.
 const PLANS_MAX: usize = 4096;
+/// Their memory. A short text may have a large plan, with the values of its constant expressions.
+const BYTES_MAX: usize = 64 << 20;
 /// Longest text that is kept: longer ones are loads, not statements that come again.
 const TEXT_BYTES_MAX: usize = 8192;
 
@@ -27,14 +29,23 @@ impl PlanKey {
     }
 }
 
+#[derive(Clone)]
+struct Weight;
+
+impl Weighter<PlanKey, Arc<Prepared>> for Weight {
+    fn weight(&self, _: &PlanKey, prepared: &Arc<Prepared>) -> u64 {
+        prepared.shared.bytes.max(BYTES_MAX / PLANS_MAX) as u64
+    }
+}
+
 /// Prepared statements by key; the least used go first.
 pub(crate) struct PlanCache {
-    plans: Cache<PlanKey, Arc<Prepared>>,
+    plans: Cache<PlanKey, Arc<Prepared>, Weight>,
 }
 
 impl Default for PlanCache {
     fn default() -> Self {
-        Self { plans: Cache::new(PLANS_MAX) }
+        Self { plans: Cache::with_weighter(PLANS_MAX, BYTES_MAX as u64, Weight) }
     }
 }
 

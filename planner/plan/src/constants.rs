@@ -13,11 +13,11 @@ use crate::{Expr, Relation, Statement, visit};
 /// Puts values in the place of a query's constant parts. Answers why the statement cannot run, if one of them fails.
 ///
 /// # Errors
-/// 57014 if the statement was cancelled meanwhile.
+/// 57014 if the statement was cancelled meanwhile, and 53200: these say nothing about its next run.
 pub fn fold_constants(statement: &mut Statement, context: &EvalContext) -> SqlResult<Option<SqlError>> {
     let Statement::Query(query) = statement else { return Ok(None) };
     match each_expr(&mut query.body, &mut |expr| fold(expr, context)) {
-        Err(error) if error.state() == SqlState::QueryCanceled => Err(error),
+        Err(error) if matches!(error.state(), SqlState::QueryCanceled | SqlState::OutOfMemory) => Err(error),
         outcome => Ok(outcome.err()),
     }
 }

@@ -6,8 +6,10 @@
 //! It also counts the bytes that are allocated, for the governor.
 //!
 //! # Invariant
-//! A block whose layout has a [`SizeClass`] is mimalloc's, and has at least that class's size and alignment.
+//! A block whose layout has a [`SizeClass`] is mimalloc's, and has at least that class's size and alignment. Whether a block is
+//! [`mapped`] follows from its layout, too.
 
+mod mapped;
 mod size_class;
 mod thread_cache;
 
@@ -34,28 +36,42 @@ fn rounded(layout: Layout) -> Layout {
     SizeClass::of(layout).map_or(layout, SizeClass::layout)
 }
 
+/// The bytes that a block counts with.
+fn taken(layout: Layout) -> isize {
+    rounded(layout).size().cast_signed()
+}
+
 // SAFETY: by the invariant any block of a class serves any layout of that class, and the cache hands each block out once.
 unsafe impl GlobalAlloc for Allocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        heap::count(layout.size().cast_signed());
+        heap::count(taken(layout));
         let cached = SizeClass::of(layout).and_then(|class| CACHE.try_with(|cache| cache.pop(class)).ok()?);
-        // SAFETY: rounding leaves the size above zero.
-        cached.map_or_else(|| unsafe { MiMalloc.alloc(rounded(layout)) }, ptr::NonNull::as_ptr)
+        match cached {
+            Some(block) => block.as_ptr(),
+            None if mapped::holds(layout) => mapped::map(layout.size()),
+            // SAFETY: rounding leaves the size above zero.
+            None => unsafe { MiMalloc.alloc(rounded(layout)) },
+        }
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
-        heap::count(layout.size().cast_signed());
+        heap::count(taken(layout));
+        if mapped::holds(layout) {
+            return mapped::map(layout.size());
+        }
         // SAFETY: as in `alloc`.
         unsafe { MiMalloc.alloc_zeroed(rounded(layout)) }
     }
 
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
-        heap::count(-layout.size().cast_signed());
+        heap::count(-taken(layout));
         // SAFETY: the caller gives up a block that was allocated for this layout.
         unsafe {
             let keep = |class| CACHE.try_with(|cache| cache.push(class, block)) == Ok(true);
-            if !SizeClass::of(layout).is_some_and(keep) {
-                MiMalloc.dealloc(block, rounded(layout));
+            match SizeClass::of(layout) {
+                Some(class) if keep(class) => {}
+                None if mapped::holds(layout) => mapped::unmap(block, layout.size()),
+                _ => MiMalloc.dealloc(block, rounded(layout)),
             }
         }
     }
@@ -65,12 +81,13 @@ unsafe impl GlobalAlloc for Allocator {
         unsafe {
             let new = Layout::from_size_align_unchecked(size, layout.align());
             let counted = |block| {
-                heap::count(size.cast_signed() - layout.size().cast_signed());
+                heap::count(taken(new) - taken(layout));
                 block
             };
-            match SizeClass::of(new) {
-                None => counted(MiMalloc.realloc(block, rounded(layout), size)),
-                class if class == SizeClass::of(layout) => counted(block),
+            match (SizeClass::of(new), mapped::holds(layout), mapped::holds(new)) {
+                (None, false, false) => counted(MiMalloc.realloc(block, rounded(layout), size)),
+                (None, true, true) => counted(mapped::remap(block, layout.size(), size)),
+                (Some(class), ..) if Some(class) == SizeClass::of(layout) => counted(block),
                 _ => {
                     let moved = self.alloc(new);
                     if !moved.is_null() {
@@ -126,6 +143,20 @@ mod tests {
                 Allocator.dealloc(block, layout(to));
             }
         }
+    }
+
+    #[test]
+    fn a_block_keeps_its_bytes_into_a_mapping_and_out_of_it() {
+        let mut bytes = pattern(5000);
+        for capacity in [mapped::BYTES_MIN, 3 * mapped::BYTES_MIN + 1] {
+            bytes.reserve_exact(capacity - bytes.len());
+            bytes.spare_capacity_mut()[capacity - 5001].write(1);
+        }
+        for capacity in [mapped::BYTES_MIN + 1, 1 << 20, 5000] {
+            bytes.shrink_to(capacity);
+            assert_eq!((bytes.capacity(), &bytes), (capacity, &pattern(5000)));
+        }
+        assert_eq!(std::hint::black_box(vec![0_u8; mapped::BYTES_MIN])[mapped::BYTES_MIN - 1], 0);
     }
 
     #[test]

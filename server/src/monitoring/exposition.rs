@@ -95,6 +95,8 @@ impl Exposition {
         if let Some(bytes) = resident_bytes() {
             self.number("resident_bytes", "Memory of the process", Kind::Gauge, bytes);
         }
+        let heap = governor::heap::total() as u64;
+        self.number("heap_bytes", "Allocated memory, apart from that of RocksDB", Kind::Gauge, heap);
     }
 
     fn cluster(&mut self, values: ClusterValues) {

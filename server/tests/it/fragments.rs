@@ -114,6 +114,7 @@ impl Fixture {
             plan: encode_fragment(&plan, &context()).expect("a fragment"),
             overlay,
             batch_rows: 100,
+            workload: None,
         };
         let parts: Vec<FragmentPart> = self.volume.node().fragment(fragment).try_collect().await?;
         Ok(batches_of(parts))

@@ -3,10 +3,9 @@
 use std::net::SocketAddr;
 
 use crate::{
-    ask,
     cluster::{Cluster, eventually},
     process::{Process, directory},
-    protocol::server::{done, state},
+    protocol::server::{ask, done, state},
     raw::{Answer, Raw, message, parse, startup, sync, text},
 };
 

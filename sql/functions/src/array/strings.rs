@@ -3,7 +3,10 @@
 use std::sync::Arc;
 
 use sql_error::SqlResult;
-use types::{Datum, Oid, interrupt::Polled};
+use types::{
+    Datum, Oid,
+    interrupt::{self, Polled},
+};
 
 use super::list;
 use crate::{EvalContext, Function, table::function, text::write_output, value::mismatch};
@@ -20,6 +23,7 @@ fn join(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
         [Datum::Array(array), Datum::Text(separator), Datum::Text(null)] => (array, separator, Some(null)),
         _ => return Ok(Datum::Null),
     };
+    interrupt::reserve(separator.len().saturating_mul(array.values.len()))?;
     let mut out = String::new();
     let mut first = true;
     for value in array.values.iter().polled() {

@@ -5,6 +5,7 @@
 
 use std::io::{self, BufReader, Read};
 
+use serde::de::{Deserialize, DeserializeOwned, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_json::Value;
 use sql_error::{SqlError, SqlResult, SqlState};
 
@@ -23,7 +24,55 @@ impl Read for PolledText<'_> {
     }
 }
 
-fn tree(text: &str) -> serde_json::Result<Value> {
+/// Any value, of which nothing is kept. Unlike serde's `IgnoredAny` it has the parser check escapes and the depth.
+struct Checked;
+
+impl<'de> Deserialize<'de> for Checked {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(Self)
+    }
+}
+
+impl<'de> Visitor<'de> for Checked {
+    type Value = Self;
+
+    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("JSON")
+    }
+
+    fn visit_unit<E>(self) -> Result<Self, E> {
+        Ok(self)
+    }
+
+    fn visit_bool<E>(self, _: bool) -> Result<Self, E> {
+        Ok(self)
+    }
+
+    fn visit_i64<E>(self, _: i64) -> Result<Self, E> {
+        Ok(self)
+    }
+
+    fn visit_u64<E>(self, _: u64) -> Result<Self, E> {
+        Ok(self)
+    }
+
+    fn visit_str<E>(self, _: &str) -> Result<Self, E> {
+        Ok(self)
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut elements: A) -> Result<Self, A::Error> {
+        while elements.next_element::<Self>()?.is_some() {}
+        Ok(self)
+    }
+
+    /// Other numbers come as a map, too.
+    fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Self, A::Error> {
+        while members.next_entry::<Self, Self>()?.is_some() {}
+        Ok(self)
+    }
+}
+
+fn read<T: DeserializeOwned>(text: &str) -> serde_json::Result<T> {
     if text.len() <= UNPOLLED_BYTES_MAX {
         return serde_json::from_str(text);
     }
@@ -32,12 +81,12 @@ fn tree(text: &str) -> serde_json::Result<Value> {
 
 /// The tree of a jsonb value, whose text was checked when it was made.
 pub fn jsonb_value(text: &str) -> SqlResult<Value> {
-    tree(text).map_err(|error| SqlError::internal(format!("a jsonb value is damaged: {error}")))
+    read(text).map_err(|error| SqlError::internal(format!("a jsonb value is damaged: {error}")))
 }
 
 /// Checks that text is JSON.
 pub fn check_json(text: &str, kind: &str) -> SqlResult<()> {
-    parse(text, kind).map(drop)
+    parse(text, kind).map(|Checked| ())
 }
 
 /// Text of a jsonb value.
@@ -48,8 +97,8 @@ pub fn normalize_jsonb(text: &str) -> SqlResult<String> {
     Ok(out)
 }
 
-fn parse(text: &str, kind: &str) -> SqlResult<Value> {
-    tree(text).map_err(|error| {
+fn parse<T: DeserializeOwned>(text: &str, kind: &str) -> SqlResult<T> {
+    read(text).map_err(|error| {
         let state = SqlState::InvalidTextRepresentation;
         if error.to_string().contains("recursion limit") {
             return SqlError::new(SqlState::StatementTooComplex, "stack depth limit exceeded");
