@@ -31,6 +31,14 @@ thread_local! {
 /// To be named by `#[global_allocator]`.
 pub struct Allocator;
 
+/// Returns freed memory to the system now, which mimalloc would do some time later.
+pub fn release() {
+    unsafe extern "C" {
+        safe fn mi_collect(force: bool);
+    }
+    mi_collect(true);
+}
+
 /// What mimalloc is asked for.
 fn rounded(layout: Layout) -> Layout {
     SizeClass::of(layout).map_or(layout, SizeClass::layout)

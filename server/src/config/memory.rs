@@ -78,6 +78,11 @@ impl Memory {
         left.max(budgets.saturating_add(UNCOUNTED_BYTES - PROGRAM_BYTES))
     }
 
+    /// The node's memory, or what its heap and its caches need if flags have raised them beyond that.
+    pub(super) fn resident_bytes(self, heap_bytes: usize, cache_bytes: usize) -> usize {
+        self.0.max(heap_bytes.saturating_add(cache_bytes).saturating_add(3 * self.memtable_bytes()))
+    }
+
     /// An engine usually has two or three times as much, and six times at most.
     pub(super) fn memtable_bytes(self) -> usize {
         self.counted() / 32

@@ -287,6 +287,8 @@ pub struct Config {
     pub query_bytes: usize,
     /// What the process may allocate outside its storage engines before statements fail.
     pub heap_bytes: usize,
+    /// The same for all resident memory.
+    pub resident_bytes: usize,
     /// Bytes of the columnar cache.
     pub columnar_bytes: usize,
     /// Bytes of its files on each volume, if not as many as suit the disk.
@@ -412,6 +414,8 @@ impl Settings {
         let memory = self.memory.unwrap_or_else(Memory::detect);
         let columnar_bytes = self.columnar_mb.map_or(memory.columnar_bytes(), from_megabytes);
         let query_bytes = self.query_mb.map_or(memory.query_bytes(), from_megabytes);
+        let cache_bytes = self.cache_mb.map_or(memory.cache_bytes(), from_megabytes);
+        let heap_bytes = memory.heap_bytes(columnar_bytes, query_bytes);
         Ok(Config {
             data: data.remove(0),
             further_data: data,
@@ -436,8 +440,9 @@ impl Settings {
             max_active_queries: self.max_active_queries,
             columnar_bytes,
             query_bytes,
-            heap_bytes: memory.heap_bytes(columnar_bytes, query_bytes),
-            cache_bytes: self.cache_mb.map_or(memory.cache_bytes(), from_megabytes),
+            heap_bytes,
+            resident_bytes: memory.resident_bytes(heap_bytes, cache_bytes),
+            cache_bytes,
             columnar_disk_bytes: self.columnar_disk_mb.map(from_megabytes),
             memtable_bytes: memory.memtable_bytes(),
             histogram_bytes: memory.histogram_bytes(),

@@ -69,7 +69,14 @@ impl Shape {
             Oid::CHAR => Self::Char,
             oid if oid.is_enum() => Self::Enum,
             oid if oid.is_unsigned() => Self::Oid,
-            Oid::TEXT | Oid::VARCHAR | Oid::BPCHAR | Oid::NAME | Oid::UNKNOWN | Oid::JSON | Oid::JSONB => Self::Text,
+            Oid::TEXT
+            | Oid::VARCHAR
+            | Oid::BPCHAR
+            | Oid::NAME
+            | Oid::UNKNOWN
+            | Oid::JSON
+            | Oid::JSONB
+            | Oid::ACLITEM => Self::Text,
             Oid::BYTEA => Self::Bytes,
             Oid::DATE => Self::Date,
             Oid::TIME => Self::Time,

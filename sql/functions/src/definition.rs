@@ -2,7 +2,10 @@
 
 use catalog::Volatility;
 use sql_error::SqlResult;
-use types::{Datum, Oid, SqlType, interrupt};
+use types::{
+    Datum, Oid, SqlType,
+    interrupt::{self, Polled},
+};
 
 use crate::EvalContext;
 
@@ -120,7 +123,7 @@ impl SetFunction {
     pub fn call(&self, context: &EvalContext, args: &[Datum]) -> SqlResult<SetRows> {
         let mut rows = Some(interrupt::catching(|| (self.eval)(context, args))?);
         Ok(Box::new(std::iter::from_fn(move || {
-            let row = interrupt::catching(|| Ok(rows.as_mut().and_then(Iterator::next)));
+            let row = interrupt::catching(|| Ok(rows.as_mut().and_then(|rows| rows.polled().next())));
             // An iterator that was left by unwinding is not asked again.
             row.inspect_err(|_| rows = None).unwrap_or_else(|error| Some(Err(error)))
         })))

@@ -15,6 +15,7 @@ pub mod heap;
 mod memory;
 mod meter;
 mod pool;
+pub mod resident;
 mod running;
 mod scheduler;
 mod shares;

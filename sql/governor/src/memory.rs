@@ -7,10 +7,12 @@ use std::sync::{Arc, atomic::Ordering};
 
 use sql_error::{SqlError, SqlResult, SqlState};
 
-use crate::{Meter, current, heap, pool::Membership, running};
+use crate::{Meter, current, heap, pool::Membership, resident, running};
 
 /// Work may have so many times what is left, which is four fifths of what the others leave.
 const TIMES_WHAT_IS_LEFT: usize = 4;
+/// Work is large from one part in so many of the heap. Smaller work is not refused for what RocksDB has, which it could not change.
+const LARGE_PART: usize = 8;
 /// What a statement may allocate in any case, so that one can still look at a full node, and end transactions there.
 const ALLOWANCE_BYTES: usize = 1 << 20;
 
@@ -29,8 +31,12 @@ fn over_limit(limit: usize) -> SqlError {
 
 /// Fails if work that has `own` bytes may not allocate `more`.
 fn check_node(own: usize, more: usize) -> SqlResult<()> {
-    let (needed, left) = (own.saturating_add(more), heap::limit().saturating_sub(heap::total()));
-    if needed <= left.saturating_sub(more).saturating_mul(TIMES_WHAT_IS_LEFT) {
+    let (needed, mut left) = (own.saturating_add(more), heap::limit().saturating_sub(heap::total()));
+    let is_enough = |left: usize| needed <= left.saturating_sub(more).saturating_mul(TIMES_WHAT_IS_LEFT);
+    if needed > heap::limit() / LARGE_PART && is_enough(left) {
+        left = left.min(resident::left(is_enough));
+    }
+    if is_enough(left) {
         return Ok(());
     }
     let detail = format!("The session needs {} MB, and the node has {} MB left.", megabytes(needed), megabytes(left));

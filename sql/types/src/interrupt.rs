@@ -121,12 +121,6 @@ pub fn poll() {
     }
 }
 
-/// As [`poll`], after work on so many bytes. Sampling would let too much time pass if they are many.
-#[inline]
-pub fn poll_after(bytes: usize) {
-    if bytes >= LARGE_BYTES { unwind_on(check_now) } else { poll() }
-}
-
 /// As [`reserve`], by unwinding. Outside [`catching`] it does nothing.
 #[inline]
 pub fn poll_room(bytes: usize) {

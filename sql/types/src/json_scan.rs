@@ -113,7 +113,7 @@ impl<'t> Scanner<'t> {
             }
             self.at += 1;
         }
-        interrupt::poll_after(self.at - start);
+        interrupt::poll();
         &self.text[start..self.at]
     }
 }

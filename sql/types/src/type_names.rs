@@ -3,7 +3,7 @@
 //! Code without a catalog names a user-defined type by its OID between two marks; where text leaves the session,
 //! [`Names::spell`](crate::names::Names::spell) puts the name there.
 
-use crate::{Oid, SqlType, all_types, internal_types::kept_type_name};
+use crate::{Oid, SqlType, all_types, internal_types::kept_type_name, interrupt::Polled};
 
 /// The mark before the OID of a type whose name is to be put there: a character for private use.
 pub const OPEN: char = '\u{f8f0}';
@@ -101,7 +101,7 @@ pub fn type_by_name(text: &str) -> Option<Oid> {
         (Some(open), Some(close)) if open < close => [lower[..open].trim_end(), lower[close + 1..].trim_end()].concat(),
         _ => lower.to_owned(),
     };
-    let words: Vec<&str> = bare.split_ascii_whitespace().collect();
+    let words: Vec<&str> = bare.split_ascii_whitespace().polled().collect();
     let name = words.join(" ");
     let known = match name.as_str() {
         "int" => Oid::INT4,

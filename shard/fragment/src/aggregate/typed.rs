@@ -8,7 +8,7 @@ use arrow::{
 };
 use datafusion::common::Result;
 use sql_error::{SqlError, SqlResult};
-use types::{Numeric, Oid};
+use types::{Numeric, Oid, interrupt};
 
 use super::{AggregateSpec, Groups, rowwise::passes};
 use crate::{
@@ -183,14 +183,14 @@ impl Groups for NumericSums {
     }
 
     fn update(&mut self, values: &[ArrayRef], groups: &[usize], filter: Option<&BooleanArray>) -> Result<()> {
-        self.try_update(&values[0], groups, filter).map_err(to_datafusion)
+        interrupt::catching(|| self.try_update(&values[0], groups, filter)).map_err(to_datafusion)
     }
 
     fn merge(&mut self, states: &[ArrayRef], groups: &[usize]) -> Result<()> {
         if states.len() != 2 {
             return Err(to_datafusion(SqlError::internal("aggregate state is malformed")));
         }
-        self.try_merge(states, groups).map_err(to_datafusion)
+        interrupt::catching(|| self.try_merge(states, groups)).map_err(to_datafusion)
     }
 
     fn state(&self, range: Range<usize>) -> Result<Vec<ArrayRef>> {

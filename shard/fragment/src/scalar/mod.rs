@@ -111,6 +111,19 @@ impl PgScalar {
         self.result
     }
 
+    fn evaluate(&self, args: &[ColumnarValue], rows: usize) -> Result<ColumnarValue> {
+        if let Some(kernel) = self.kernel
+            && let Some(value) = kernel(args)
+        {
+            return value;
+        }
+        let array = self.by_set(args).or_else(|| self.by_column(args));
+        if let Some(array) = array.map(Ok).or_else(|| self.memoized(args, rows)) {
+            return array.map(ColumnarValue::Array);
+        }
+        self.by_row(args, rows)
+    }
+
     fn by_set(&self, args: &[ColumnarValue]) -> Option<ArrayRef> {
         let Operation::Quantified { operator, all } = self.operation else { return None };
         let [ColumnarValue::Array(values), ColumnarValue::Scalar(ScalarValue::Binary(Some(array)))] = args else {
@@ -253,15 +266,6 @@ impl ScalarUDFImpl for PgScalar {
         if args.number_rows == 0 {
             return Ok(ColumnarValue::Array(arrow::array::new_empty_array(args.return_field.data_type())));
         }
-        if let Some(kernel) = self.kernel
-            && let Some(value) = kernel(&args.args)
-        {
-            return value;
-        }
-        let array = self.by_set(&args.args).or_else(|| self.by_column(&args.args));
-        if let Some(array) = array.map(Ok).or_else(|| self.memoized(&args.args, args.number_rows)) {
-            return array.map(ColumnarValue::Array);
-        }
-        self.by_row(&args.args, args.number_rows)
+        types::interrupt::catching(|| Ok(self.evaluate(&args.args, args.number_rows))).map_err(to_datafusion)?
     }
 }

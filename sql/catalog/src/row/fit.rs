@@ -46,7 +46,9 @@ pub fn misfit(sql_type: SqlType, value: &Datum) -> Option<Misfit> {
         Datum::Float4(_) => oid == Oid::FLOAT4,
         Datum::Float8(_) => oid == Oid::FLOAT8,
         Datum::Numeric(_) => oid == Oid::NUMERIC,
-        Datum::Text(_) => matches!(oid, Oid::TEXT | Oid::VARCHAR | Oid::BPCHAR | Oid::NAME | Oid::UNKNOWN),
+        Datum::Text(_) => {
+            matches!(oid, Oid::TEXT | Oid::VARCHAR | Oid::BPCHAR | Oid::NAME | Oid::UNKNOWN | Oid::ACLITEM)
+        }
         Datum::Char(_) => oid == Oid::CHAR,
         Datum::Bytes(_) => oid == Oid::BYTEA,
         Datum::Date(_) => oid == Oid::DATE,

@@ -207,7 +207,9 @@ pub fn decode_value(sql_type: SqlType, field: &RawField<'_>) -> SqlResult<Datum>
         Oid::INT8 => Datum::Int8(field.int()?),
         Oid::FLOAT4 => Datum::Float4(f32::from_le_bytes(field.array()?)),
         Oid::FLOAT8 => Datum::Float8(f64::from_le_bytes(field.array()?)),
-        Oid::TEXT | Oid::VARCHAR | Oid::BPCHAR | Oid::NAME | Oid::UNKNOWN => Datum::Text(Arc::from(field.text()?)),
+        Oid::TEXT | Oid::VARCHAR | Oid::BPCHAR | Oid::NAME | Oid::UNKNOWN | Oid::ACLITEM => {
+            Datum::Text(Arc::from(field.text()?))
+        }
         Oid::CHAR => Datum::Char(field.array::<1>()?[0]),
         Oid::BYTEA => Datum::Bytes(Arc::from(field.variable()?)),
         Oid::DATE => Datum::Date(i32::from_le_bytes(field.array()?)),

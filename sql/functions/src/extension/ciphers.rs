@@ -10,7 +10,7 @@ use aes::{
 };
 use blowfish::Blowfish;
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::Oid;
+use types::{Oid, interrupt::Polled};
 
 use crate::{
     Function,
@@ -53,24 +53,41 @@ impl Job<'_> {
         P: Padding<C::BlockSize>,
     {
         let iv = self.iv.map(|iv| Block::<C>::clone_from_slice(&fitted(iv, C::block_size())));
-        let (length, mut buffer) = (self.data.len(), fitted(self.data, self.data.len() + C::block_size()));
-        let done = match (self.direction, iv) {
+        let mut buffer = fitted(self.data, self.data.len() + C::block_size());
+        let length = match (self.direction, iv) {
             (Direction::Encrypt, Some(iv)) => {
-                cbc::Encryptor::inner_iv_init(cipher, &iv).encrypt_padded_mut::<P>(&mut buffer, length).ok()
+                self.encrypt::<_, P>(cbc::Encryptor::inner_iv_init(cipher, &iv), &mut buffer)
             }
-            (Direction::Encrypt, None) => {
-                ecb::Encryptor::inner_init(cipher).encrypt_padded_mut::<P>(&mut buffer, length).ok()
-            }
+            (Direction::Encrypt, None) => self.encrypt::<_, P>(ecb::Encryptor::inner_init(cipher), &mut buffer),
             (Direction::Decrypt, Some(iv)) => {
-                cbc::Decryptor::inner_iv_init(cipher, &iv).decrypt_padded_mut::<P>(&mut buffer[..length]).ok()
+                self.decrypt::<_, P>(cbc::Decryptor::inner_iv_init(cipher, &iv), &mut buffer)
             }
-            (Direction::Decrypt, None) => {
-                ecb::Decryptor::inner_init(cipher).decrypt_padded_mut::<P>(&mut buffer[..length]).ok()
-            }
+            (Direction::Decrypt, None) => self.decrypt::<_, P>(ecb::Decryptor::inner_init(cipher), &mut buffer),
         };
-        let length = done?.len();
-        buffer.truncate(length);
+        buffer.truncate(length?);
         Some(buffer)
+    }
+
+    /// Bytes before the last block, which has the padding.
+    fn head_bytes(self, block_bytes: usize) -> usize {
+        self.data.len().saturating_sub(1) / block_bytes * block_bytes
+    }
+
+    /// Answers the length of the result.
+    fn encrypt<M: BlockEncryptMut, P: Padding<M::BlockSize>>(self, mut mode: M, buffer: &mut [u8]) -> Option<usize> {
+        let (head, tail) = buffer.split_at_mut(self.head_bytes(M::block_size()));
+        for block in head.chunks_exact_mut(M::block_size()).polled() {
+            mode.encrypt_block_mut(Block::<M>::from_mut_slice(block));
+        }
+        Some(head.len() + mode.encrypt_padded_mut::<P>(tail, self.data.len() - head.len()).ok()?.len())
+    }
+
+    fn decrypt<M: BlockDecryptMut, P: Padding<M::BlockSize>>(self, mut mode: M, buffer: &mut [u8]) -> Option<usize> {
+        let (head, tail) = buffer[..self.data.len()].split_at_mut(self.head_bytes(M::block_size()));
+        for block in head.chunks_exact_mut(M::block_size()).polled() {
+            mode.decrypt_block_mut(Block::<M>::from_mut_slice(block));
+        }
+        Some(head.len() + mode.decrypt_padded_mut::<P>(tail).ok()?.len())
     }
 }
 

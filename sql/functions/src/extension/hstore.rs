@@ -1,11 +1,12 @@
 //! Functions and operators of hstore: what is in a value, what is left of it, and comparisons.
 
-use std::{cmp::Ordering, sync::Arc};
+use std::{cmp::Ordering, collections::HashSet, sync::Arc};
 
 use sql_error::SqlResult;
 use types::{
     ArrayValue, Datum, Oid, SqlType,
     extended::{Hstore, Pair},
+    interrupt::Polled,
 };
 
 use super::hstore_make::texts;
@@ -70,7 +71,8 @@ fn without(hstore: &Hstore, gone: impl Fn(&Pair) -> bool) -> Hstore {
 }
 
 fn without_keys(hstore: &Hstore, gone: &ArrayValue) -> Hstore {
-    without(hstore, |(key, _)| keys(gone).any(|known| known == key))
+    let gone: HashSet<_> = keys(gone).polled().collect();
+    without(hstore, |(key, _)| gone.contains(key))
 }
 
 fn key_list(hstore: &Hstore) -> ArrayValue {

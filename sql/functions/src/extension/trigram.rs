@@ -6,7 +6,11 @@
 use std::collections::{BTreeSet, HashMap};
 
 use sql_error::SqlResult;
-use types::{ArrayValue, Datum, Oid, case::lower, interrupt};
+use types::{
+    ArrayValue, Datum, Oid,
+    case::lower,
+    interrupt::{self, Polled},
+};
 
 use crate::{
     EvalContext, Function,
@@ -45,7 +49,7 @@ impl Measure {
 fn padded_words(text: &str) -> Vec<Vec<char>> {
     let small = lower(text);
     let words = small.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty());
-    words.map(|word| "  ".chars().chain(word.chars()).chain([' ']).collect()).collect()
+    words.map(|word| "  ".chars().chain(word.chars().polled()).chain([' ']).collect()).collect()
 }
 
 /// The trigrams of a text by their letters.
@@ -59,7 +63,7 @@ fn sequence(text: &str) -> Vec<(Trigram, bool, bool)> {
     let mut all = Vec::new();
     for letters in padded_words(text) {
         let last = letters.len() - 3;
-        all.extend(letters.windows(3).enumerate().map(|(at, three)| (pack(three), at == 0, at == last)));
+        all.extend(letters.windows(3).polled().enumerate().map(|(at, three)| (pack(three), at == 0, at == last)));
     }
     all
 }
@@ -81,7 +85,9 @@ fn checksum(bytes: &[u8]) -> u32 {
 }
 
 fn trigrams(text: &str) -> BTreeSet<Trigram> {
-    sequence(text).into_iter().map(|(trigram, ..)| trigram).collect()
+    let mut all = BTreeSet::new();
+    all.extend(sequence(text).into_iter().polled().map(|(trigram, ..)| trigram));
+    all
 }
 
 /// What two sets share, of all that is in either.
@@ -111,7 +117,7 @@ fn word_similarity(a: &str, b: &str, whole: bool) -> SqlResult<f32> {
     // Where each trigram was last seen.
     let mut last: HashMap<Trigram, usize> = HashMap::new();
     let (mut part, mut most) = (Part::default(), 0.0_f32);
-    for (end, (trigram, _, ends)) in all.iter().enumerate() {
+    for (end, (trigram, _, ends)) in all.iter().polled().enumerate() {
         let is_wanted = wanted.contains(trigram);
         if last.insert(*trigram, end).is_none_or(|place| place < part.start) {
             part.different += 1;

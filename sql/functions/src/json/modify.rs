@@ -1,9 +1,12 @@
 //! Changing jsonb: members and elements set, inserted and removed, values put together, NULLs stripped.
 
+use std::collections::HashSet;
+
 use serde_json::{Map, Value};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     ArrayValue, Datum, Oid,
+    interrupt::Polled,
     json_scan::{self, Kind, write_string},
 };
 
@@ -27,7 +30,7 @@ fn concatenate(a: JsonText<'_>, b: JsonText<'_>) -> SqlResult<Jsonb> {
             a.extend(b);
             Value::Object(a)
         }
-        (a, b) => Value::Array([list(a), list(b)].concat()),
+        (a, b) => Value::Array(list(a).into_iter().chain(list(b)).polled().collect()),
     })
 }
 
@@ -327,7 +330,9 @@ pub(crate) static MODIFY: &[Function] = &[
     }),
     operator("jsonb_delete", "-", &[B, TEXTS], B, |_, args| {
         two(args, |json: JsonText<'_>, keys: &ArrayValue| {
-            remove_keys(json, |found| keys.values.iter().any(|key| matches!(key, Datum::Text(key) if **key == *found)))
+            let keys: HashSet<&str> =
+                keys.values.iter().polled().filter_map(<&str as crate::value::Arg>::get).collect();
+            remove_keys(json, |found| keys.contains(found))
         })
     }),
     operator("jsonb_delete", "-", &[B, Oid::INT4], B, |_, args| two(args, remove_element)),

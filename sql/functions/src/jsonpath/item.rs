@@ -50,6 +50,7 @@ pub(super) enum Item {
 impl Item {
     /// The item that a piece is.
     pub(super) fn of(piece: Piece) -> SqlResult<Self> {
+        types::interrupt::poll();
         let text = piece.text();
         Ok(match Kind::of(text) {
             Kind::Null => Self::Null,
@@ -93,6 +94,7 @@ impl Item {
 
     /// Appends the item as jsonb.
     pub(super) fn write(&self, out: &mut String) {
+        types::interrupt::poll();
         match self {
             Self::Null => out.push_str("null"),
             Self::Bool(value) => out.push_str(if *value { "true" } else { "false" }),

@@ -98,6 +98,7 @@ impl Run<'_> {
         let (mut any, mut mistaken) = (false, false);
         for a in &left {
             for b in &right {
+                types::interrupt::poll();
                 match holds(self, a, b)? {
                     None if !self.lax => return Ok(None),
                     None => mistaken = true,

@@ -1,8 +1,11 @@
 //! Functions and operators on tsvector.
 
+use std::collections::HashSet;
+
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     ArrayValue, Datum, Oid,
+    interrupt::Polled,
     textsearch::{Lexeme, Place, TsQuery, TsVector, matches, weight_of},
 };
 
@@ -39,8 +42,8 @@ fn set_weight(args: &[Datum]) -> SqlResult<Datum> {
     let changed = match only {
         [] => vector.map(|lexeme| Some(with_weight(lexeme, weight))),
         [Datum::Array(only)] => {
-            let only = present(&only.values);
-            let is_meant = |lexeme: &Lexeme| only.contains(&&*lexeme.text);
+            let only: HashSet<&str> = present(&only.values).into_iter().polled().collect();
+            let is_meant = |lexeme: &Lexeme| only.contains(&*lexeme.text);
             vector.map(|lexeme| Some(if is_meant(&lexeme) { with_weight(lexeme, weight) } else { lexeme }))
         }
         _ => return Err(mismatch(args)),
@@ -53,7 +56,8 @@ fn strip(vector: &TsVector) -> TsVector {
 }
 
 fn delete(vector: &TsVector, texts: &[&str]) -> TsVector {
-    vector.map(|lexeme| (!texts.contains(&&*lexeme.text)).then_some(lexeme))
+    let texts: HashSet<&str> = texts.iter().copied().polled().collect();
+    vector.map(|lexeme| (!texts.contains(&*lexeme.text)).then_some(lexeme))
 }
 
 /// Keeps places of some weights, and the lexemes that have any.

@@ -19,12 +19,24 @@ use crate::{
     value::{ObjectId, one},
 };
 
+/// Far more than the signature of any routine takes.
+const TEXT_BYTES_MAX: usize = 1 << 20;
+
+/// 42622 for a text that is too long to name anything.
+fn bounded(text: &str) -> SqlResult<&str> {
+    if text.len() > TEXT_BYTES_MAX {
+        return Err(SqlError::new(SqlState::NameTooLong, "the name of an object is longer than 1 MB"));
+    }
+    Ok(text)
+}
+
 /// Splits `a."B c".d` into its parts, unquoted ones in lower case.
 pub(super) fn parts(text: &str) -> SqlResult<Vec<String>> {
     let invalid = || SqlError::new(SqlState::InvalidName, "invalid name syntax");
     let mut found = Vec::new();
-    let mut rest = text.trim();
+    let mut rest = bounded(text)?.trim();
     loop {
+        types::interrupt::check()?;
         let (part, after) = match rest.strip_prefix('"') {
             Some(quoted) => {
                 let end = closing_quote(quoted).ok_or_else(invalid)?;
@@ -209,7 +221,7 @@ pub fn resolve_object(env: &EvalContext, kind: Oid, text: &str) -> SqlResult<u32
 
 /// The same where the session is known by its names only.
 pub(crate) fn read_object(names: Option<&ObjectNames>, kind: Oid, text: &str) -> SqlResult<u32> {
-    let trimmed = text.trim();
+    let trimmed = bounded(text)?.trim();
     if trimmed == "-" && !matches!(kind, Oid::REGOPER | Oid::REGOPERATOR) {
         return Ok(0);
     }

@@ -199,6 +199,7 @@ fn tokenize(template: &str) -> Vec<Node> {
     let mut nodes = Vec::new();
     let mut rest = template;
     while !rest.is_empty() {
+        types::interrupt::poll();
         let mut after = rest;
         let mut fill = false;
         // FM drops padding; TM asks for names of the locale, which are English ones.

@@ -229,6 +229,7 @@ fn is_counted(field: Field, text: &str) -> bool {
 fn write(template: &str, fields: &Fields) -> SqlResult<String> {
     let mut out = String::with_capacity(template.len());
     for node in parse(template).iter() {
+        types::interrupt::poll();
         match node {
             Node::Literal(text) | Node::Quoted(text) => out.push_str(text),
             Node::Separator(c) | Node::Space(c) => out.push(*c),

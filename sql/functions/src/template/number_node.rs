@@ -86,6 +86,7 @@ impl Template {
         let mut template = Self::default();
         let mut rest = text;
         while !rest.is_empty() {
+            types::interrupt::poll();
             let found = KEYWORDS.iter().find(|word| {
                 rest.get(..word.len()).is_some_and(|head| head == **word || head == word.to_ascii_lowercase())
             });

@@ -90,7 +90,7 @@ fn translate(text: &str, from: &str, to: &str) -> String {
 
 fn trim<'a>(text: &'a str, set: &str, left: bool, right: bool) -> &'a str {
     let in_set = |c: char| {
-        interrupt::poll_after(set.len());
+        interrupt::poll();
         set.contains(c)
     };
     let text = if left { text.trim_start_matches(in_set) } else { text };

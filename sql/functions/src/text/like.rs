@@ -44,7 +44,7 @@ fn matches(text: &[u8], pattern: &[u8], width: fn(u8) -> usize) -> SqlResult<boo
                 p += pattern_step;
             }
             (None, Some((from, after))) if from < text.len() => {
-                types::interrupt::poll_after(t - from);
+                types::interrupt::poll();
                 t = from + width(text[from]);
                 p = after;
                 retry = Some((t, p));

@@ -74,6 +74,7 @@ pub(crate) fn concatenated(values: &[Datum]) -> SqlResult<Datum> {
             (Some(false), Some(_)) => Some(false),
             _ => None,
         };
+        types::interrupt::reserve(contents.len() + behind.len())?;
         contents.push_str(behind);
     }
     if versions.is_empty() {

@@ -6,7 +6,9 @@ use bytes::{BufMut, BytesMut};
 use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::{ExtendedValue, Reading};
-use crate::{CastContext, FormatSettings, Oid, SqlType, payload::Reader as PayloadReader, wire::WireReader};
+use crate::{
+    CastContext, FormatSettings, Oid, SqlType, interrupt::Polled, payload::Reader as PayloadReader, wire::WireReader,
+};
 
 /// PostgreSQL's VARBITMAXLEN.
 const BITS_MAX: usize = 2_147_483_640;
@@ -122,7 +124,7 @@ impl BitString {
                 (self.byte_at(from + at * 8) ^ byte) >> missing == 0
             })
         };
-        (0..=last).find(|from| matches(*from))
+        (0..=last).polled().find(|from| matches(*from))
     }
 }
 

@@ -40,6 +40,7 @@ pub enum Cut {
 
 impl Cut {
     pub fn order(&self, other: &Self) -> Ordering {
+        crate::interrupt::poll();
         match (self, other) {
             (Self::At(a, side), Self::At(b, other)) => compare(a, b).then(side.cmp(other)),
             (a, b) => a.rank().cmp(&b.rank()),

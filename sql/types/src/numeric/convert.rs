@@ -60,6 +60,7 @@ impl Numeric {
         let Some((mut digits, mut scale)) = self.to_big() else { return self.clone() };
         let ten = BigInt::from(10);
         while scale > 0 && (&digits % &ten).is_zero() {
+            crate::interrupt::poll();
             digits /= &ten;
             scale -= 1;
         }

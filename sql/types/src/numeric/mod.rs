@@ -52,6 +52,7 @@ impl Numeric {
 
     /// A number from its digits and scale, in the smaller form where it fits.
     pub fn from_big(digits: BigInt, scale: u16) -> Self {
+        crate::interrupt::poll();
         match i128::try_from(&digits) {
             Ok(digits) => Self::Small { digits, scale },
             Err(_) => Self::Big { digits: Box::new(digits), scale },
@@ -83,6 +84,7 @@ impl Numeric {
 
 /// 10 to the power of `exponent`.
 pub(crate) fn pow10(exponent: u32) -> BigInt {
+    crate::interrupt::poll();
     BigInt::from(10).pow(exponent)
 }
 

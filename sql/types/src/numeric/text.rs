@@ -90,7 +90,10 @@ impl fmt::Display for Numeric {
             Self::Infinity => return f.write_str("Infinity"),
             Self::NegInfinity => return f.write_str("-Infinity"),
             Self::Small { digits, scale } => (digits.unsigned_abs().to_string(), *scale, *digits < 0),
-            Self::Big { digits, scale } => (digits.abs().to_string(), *scale, digits.is_negative()),
+            Self::Big { digits, scale } => {
+                crate::interrupt::poll();
+                (digits.abs().to_string(), *scale, digits.is_negative())
+            }
         };
         if negative {
             f.write_str("-")?;

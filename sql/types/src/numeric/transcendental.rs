@@ -86,6 +86,7 @@ fn twice_atanh(z: BigInt, bits: u64) -> BigInt {
     let square = (&z * &z) >> bits;
     let (mut power, mut sum, mut n) = (z.clone(), z, 1_u32);
     while !power.is_zero() {
+        crate::interrupt::poll();
         n += 2;
         power = (power * &square) >> bits;
         sum += &power / n;
@@ -113,11 +114,13 @@ fn fixed_exp(value: &BigInt, scale: u32) -> BigInt {
     let one = BigInt::one() << bits;
     let (mut sum, mut term, mut n) = (&one + &x, x.clone(), 1_u32);
     while !term.is_zero() {
+        crate::interrupt::poll();
         n += 1;
         term = ((term * &x) >> bits) / n;
         sum += &term;
     }
     for _ in 0..halvings {
+        crate::interrupt::poll();
         sum = (&sum * &sum) >> bits;
     }
     (sum * decimal_one + (one >> 1_u32)) >> bits

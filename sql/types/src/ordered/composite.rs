@@ -124,6 +124,7 @@ pub(super) fn write_jsonb(text: &str, out: &mut Vec<u8>) -> SqlResult<()> {
 }
 
 pub fn write_json(value: &Value, out: &mut Vec<u8>) {
+    crate::interrupt::poll();
     match value {
         Value::Array(elements) if elements.is_empty() => out.push(JSON_EMPTY_ARRAY),
         Value::Null => out.push(JSON_NULL),

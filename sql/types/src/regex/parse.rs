@@ -10,6 +10,7 @@ use super::{
     lexer::{Assertion, Lexer, Token},
     too_complex,
 };
+use crate::interrupt::Polled;
 
 /// Branches, of which one must match.
 pub(super) type Branches = Vec<Vec<Piece>>;
@@ -52,6 +53,8 @@ pub(super) struct Parsed {
 
 /// Parentheses in parentheses: what follows them down stays within any stack.
 const DEPTH_MAX: usize = 200;
+/// A library compiles the automata in one go, with some hundred bytes for each character. Far shorter patterns exceed their size.
+const BYTES_MAX: usize = 1 << 20;
 
 struct Parser<'p> {
     lexer: Lexer<'p>,
@@ -67,6 +70,9 @@ struct Parser<'p> {
 
 /// Reads a pattern.
 pub(super) fn parse(pattern: &str, mut options: Options) -> SqlResult<Parsed> {
+    if pattern.len() > BYTES_MAX {
+        return Err(super::too_complex());
+    }
     let mut rest = pattern;
     if let Some(literal) = rest.strip_prefix("***=") {
         (rest, options.literal, options.basic) = (literal, true, false);
@@ -80,7 +86,7 @@ pub(super) fn parse(pattern: &str, mut options: Options) -> SqlResult<Parsed> {
     }
     if options.literal {
         let piece = |c| once(Atom::Class(Rc::new(class::literal(c, options.ignore_case))));
-        let branches = vec![rest.chars().map(piece).collect()];
+        let branches = vec![rest.chars().polled().map(piece).collect()];
         return Ok(Parsed { branches, groups: 0, options, back: false, looks: false });
     }
     let rest = embedded(rest, &mut options)?;
@@ -121,6 +127,7 @@ fn unbalanced() -> SqlError {
 
 impl Parser<'_> {
     fn advance(&mut self) -> SqlResult<Option<Token>> {
+        crate::interrupt::check()?;
         let next = self.lexer.next()?;
         Ok(std::mem::replace(&mut self.next, next))
     }

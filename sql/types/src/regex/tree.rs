@@ -161,6 +161,7 @@ impl Builder {
         let mut leaf = Vec::new();
         let mut traits = Traits::NONE;
         for (at, piece) in pieces.iter().enumerate() {
+            crate::interrupt::check()?;
             let atom = self.atom(&piece.atom)?;
             if piece.most == Some(0) {
                 continue;

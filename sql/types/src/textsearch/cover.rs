@@ -23,13 +23,18 @@ fn occurrences(vector: &TsVector, query: &TsQuery) -> Vec<Occurrence> {
         for lexeme in lexemes_of(vector, word) {
             let places = lexeme.places.iter();
             let places = places.filter(|place| word.weights == 0 || word.weights & (1 << place.weight()) != 0);
+            crate::interrupt::poll();
             all.extend(places.map(|place| (*place, &*lexeme.text, at)));
         }
     }
-    all.sort_by_key(|(place, lexeme, at)| (place.position(), place.weight(), *lexeme, *at));
+    all.sort_unstable_by_key(|(place, lexeme, at)| {
+        crate::interrupt::poll();
+        (place.position(), place.weight(), *lexeme, *at)
+    });
     let mut found: Vec<Occurrence> = Vec::new();
     let mut last = None;
     for (place, lexeme, item) in all {
+        crate::interrupt::poll();
         match found.last_mut().filter(|_| last == Some((place, lexeme))) {
             Some(occurrence) => occurrence.items.push(item),
             None => found.push(Occurrence { place, items: vec![item] }),

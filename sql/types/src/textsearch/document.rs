@@ -58,6 +58,7 @@ impl Document {
         self.lexemes.sort_by(|(a, at), (b, other)| (&a.text, at).cmp(&(&b.text, other)));
         let mut lexemes: Vec<Lexeme> = Vec::new();
         for (Normal { text, .. }, position) in self.lexemes {
+            crate::interrupt::poll();
             let place = Place::new(position, 0);
             match lexemes.last_mut().filter(|last| *last.text == *text) {
                 Some(last) => {

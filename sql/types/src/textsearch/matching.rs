@@ -65,6 +65,7 @@ pub(super) fn evaluate<'a, O: Outcome<'a>>(items: &[Item], within: &[bool], outc
     let mut values = Vec::new();
     let mut phrases: Vec<Found<'a>> = Vec::new();
     for (at, item) in items.iter().enumerate() {
+        crate::interrupt::poll();
         if within[at] || matches!(item, Item::Phrase(_)) {
             let found = match item {
                 Item::Word(_) => outcome.places(at),

@@ -55,6 +55,7 @@ pub(super) fn length(vector: &TsVector) -> usize {
 
 /// The lexemes that a word of a query means.
 pub(super) fn lexemes_of<'a>(vector: &'a TsVector, word: &'a Word) -> Vec<&'a Lexeme> {
+    crate::interrupt::poll();
     match word.prefix {
         true => vector.with_prefix(&word.text).collect(),
         false => vector.find(&word.text).into_iter().collect(),
@@ -146,6 +147,7 @@ fn rank_of_all(weights: &Weights, vector: &TsVector, query: &TsQuery) -> f32 {
             let known = !lexeme.places.is_empty();
             let places = if known { &lexeme.places[..] } else { &unknown };
             for (others, others_known) in &before {
+                crate::interrupt::poll();
                 for (place, other) in places.iter().flat_map(|place| others.iter().map(move |other| (place, other))) {
                     let distance = match place.position().abs_diff(other.position()) {
                         0 if known && *others_known => continue,

@@ -7,6 +7,7 @@ mod declaration;
 mod indent;
 mod names;
 mod path;
+mod polling;
 mod read;
 mod table;
 mod tree;

@@ -3,7 +3,8 @@
 use sql_error::{SqlError, SqlResult, SqlState};
 use sxd_xpath::{Context, Factory, Value, XPath};
 
-use super::{read::continues_name, tree::with_tree, write};
+use super::{polling, read::continues_name, tree::with_tree, write};
+use crate::interrupt::Polled;
 
 /// Prefixes that a path may use, and what they stand for.
 pub type Namespaces<'a> = [(&'a str, &'a str)];
@@ -18,7 +19,7 @@ pub fn find(path: &str, document: &str, namespaces: &Namespaces<'_>) -> SqlResul
         let context = context(namespaces);
         let found = path.evaluate(&context, document.root()).map_err(|error| failed(&error))?;
         Ok(match found {
-            Value::Nodeset(nodes) => nodes.document_order().into_iter().map(write::node).collect(),
+            Value::Nodeset(nodes) => nodes.document_order().into_iter().polled().map(write::node).collect(),
             scalar => vec![write::escape(&scalar.string())],
         })
     })
@@ -45,8 +46,13 @@ pub(super) fn compile(path: &str, namespaces: &Namespaces<'_>) -> SqlResult<XPat
     if let Some(prefix) = prefixes(path).find(|prefix| !is_known(prefix)) {
         return Err(invalid(format!("Undefined namespace prefix: {prefix}")));
     }
-    let built = Factory::new().build(path).map_err(|error| invalid(error.to_string()))?;
-    built.ok_or_else(|| invalid("It is empty.".to_owned()))
+    let build = |path: &str| {
+        let built = Factory::new().build(path).map_err(|error| invalid(error.to_string()))?;
+        built.ok_or_else(|| invalid("It is empty.".to_owned()))
+    };
+    // Errors speak of the path as it was written.
+    build(path)?;
+    build(&polling::rewritten(path))
 }
 
 /// Prefixes of names in a path: what stands before a single colon outside of quotes.
@@ -69,6 +75,7 @@ fn prefixes(path: &str) -> impl Iterator<Item = &str> {
 
 pub(super) fn context<'d>(namespaces: &Namespaces<'_>) -> Context<'d> {
     let mut context = Context::new();
+    polling::register(&mut context);
     for (prefix, uri) in namespaces.iter().chain([&XML]) {
         context.set_namespace(prefix, uri);
     }

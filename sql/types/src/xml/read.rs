@@ -67,6 +67,7 @@ pub(super) fn read<'t>(text: &'t str, whole: Whole, take: impl FnMut(Piece<'t>))
     let mut reader =
         Reader { text, at: start, open: Vec::new(), is_document, has_root: false, has_doctype: false, take };
     while reader.at < text.len() {
+        crate::interrupt::poll();
         reader.piece()?;
     }
     match reader.open.last() {
@@ -243,6 +244,7 @@ impl<'t, F: FnMut(Piece<'t>)> Reader<'t, F> {
             if value[..end].contains('<') {
                 return self.fault("Unescaped '<' not allowed in attributes values");
             }
+            crate::interrupt::poll();
             if found.iter().any(|(known, _)| *known == attribute) {
                 return self.fault(format!("Attribute {attribute} redefined"));
             }

@@ -76,6 +76,7 @@ impl Builder<'_> {
             }
         }
         for (name, value) in attributes.filter(|(name, _)| *name != "xmlns" && !name.starts_with("xmlns:")) {
+            crate::interrupt::poll();
             let (prefix, uri, local) = self.resolve(name, false);
             let attribute = element.set_attribute_value(QName::with_namespace_uri(uri, local), value);
             attribute.set_preferred_prefix(prefix);

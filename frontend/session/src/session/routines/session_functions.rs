@@ -61,6 +61,7 @@ impl Session {
     }
 
     async fn emit_message(&mut self, is_transactional: bool, prefix: &str, content: &Datum) -> SqlResult<Datum> {
+        types::interrupt::reserve(prefix.len() + content.heap_bytes())?;
         let content = match content {
             Datum::Text(text) => Bytes::copy_from_slice(text.as_bytes()),
             Datum::Bytes(bytes) => Bytes::copy_from_slice(bytes),

@@ -24,6 +24,7 @@ pub(super) fn choose(words: &Words<'_>, options: &Options) -> Vec<(usize, usize)
         .collect();
     let mut chosen: Vec<(usize, usize)> = Vec::new();
     while chosen.len() < options.fragments_max {
+        crate::interrupt::poll();
         // Of equal ones the first.
         let best = left.iter().enumerate().max_by_key(|(at, part)| (part.wanted, Reverse(part.length), Reverse(*at)));
         let Some((at, _)) = best else { break };
@@ -42,6 +43,7 @@ fn split(words: &Words<'_>, options: &Options, first: usize, last: usize) -> Vec
     let mut fragments = Vec::new();
     let mut start = first;
     while start <= last {
+        crate::interrupt::poll();
         let fragment = next(words, options, start, last);
         start = fragment.last + 1;
         fragments.push(fragment);

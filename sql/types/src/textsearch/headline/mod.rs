@@ -29,6 +29,7 @@ fn show(words: &Words<'_>, options: &Options, parts: &[(usize, usize)]) -> Strin
     let mut shown = 0;
     let mut inside = false;
     for (at, word) in words.iter().enumerate().filter(|(_, word)| !word.repeated) {
+        crate::interrupt::poll();
         if !parts.iter().any(|(from, to)| (*from..*to).contains(&at)) {
             inside = false;
             continue;

@@ -19,6 +19,7 @@ struct Candidate {
 pub(super) fn best(words: &Words<'_>, options: &Options) -> (usize, usize) {
     let mut best: Option<Candidate> = None;
     for (first, last) in words.covers(options.cover_max()) {
+        crate::interrupt::poll();
         let candidate = candidate(words, options, first, last);
         let rank =
             |candidate: &Candidate| (candidate.whole, candidate.wanted, Reverse(words.is_bad_end(candidate.last)));

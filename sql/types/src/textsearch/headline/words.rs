@@ -138,6 +138,7 @@ impl<'a> Words<'a> {
                 words.push(Word { kind: token.kind, text: token.text, item: None, repeated: false, position: 0 });
                 let mut place = position;
                 for normal in &normals {
+                    crate::interrupt::poll();
                     place += u32::from(normal.moves);
                     find_items(&mut words, first, query, (normal.text.as_str(), place));
                 }

@@ -138,6 +138,7 @@ impl<'a> Iterator for Parser<'a> {
     type Item = Token<'a>;
 
     fn next(&mut self) -> Option<Token<'a>> {
+        crate::interrupt::poll();
         let found = self.find()?;
         let text = self.source.between(self.at, found.end);
         self.mode = found.next;
