@@ -189,7 +189,11 @@ fn start(flags: Flags) -> Result<(), Failure> {
     builder.max_blocking_threads(config.max_connections.saturating_add(BLOCKING_THREADS).min(u32::MAX as usize));
     let workers = builder.enable_all().thread_name("sharddb").thread_stack_size(THREAD_STACK_BYTES).build()?;
     governor::heap::set_limit(config.heap_bytes);
-    governor::resident::set_limit(config.resident_bytes, allocator::release);
+    governor::resident::set_limit(governor::resident::Limit {
+        bytes: config.resident_bytes,
+        release: allocator::release,
+        set_pressure: allocator::set_memory_pressure,
+    });
     let watchdog = governor::start(workers.handle().clone(), config.processors)?;
     let stop = CancellationToken::new();
     let stop_time = config.stop_grace + STOP_TIME;

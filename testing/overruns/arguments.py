@@ -40,6 +40,7 @@ TEXTS = [
     f"repeat('a', {LARGE * 2}) || 'b'",
     listed("'w' || n", LARGE // 2, " "),
     f"repeat('(', {LARGE})",
+    f"repeat('a', {LARGE})",
     "repeat('%a', 50) || '%b'",
     r"'(a*)*(a*)*\1\2b'",
     f"'%{EXCESSIVE}s'",

@@ -10,6 +10,7 @@
 //! [`mapped`] follows from its layout, too.
 
 mod mapped;
+mod pressure;
 mod size_class;
 mod thread_cache;
 
@@ -21,6 +22,7 @@ use std::{
 use governor::heap;
 use mimalloc::MiMalloc;
 
+pub use crate::pressure::{release, set_memory_pressure};
 use crate::{size_class::SizeClass, thread_cache::ThreadCache};
 
 thread_local! {
@@ -30,14 +32,6 @@ thread_local! {
 
 /// To be named by `#[global_allocator]`.
 pub struct Allocator;
-
-/// Returns freed memory to the system now, which mimalloc would do some time later.
-pub fn release() {
-    unsafe extern "C" {
-        safe fn mi_collect(force: bool);
-    }
-    mi_collect(true);
-}
 
 /// What mimalloc is asked for.
 fn rounded(layout: Layout) -> Layout {

@@ -70,11 +70,11 @@ fn the_running_statements_of_a_role_and_of_a_database_are_limited() {
     assert_eq!(ask(&mut first, "select current_setting('sharddb.max_running_statements')"), "1");
     assert_eq!(ask(&mut other, "select current_setting('sharddb.max_running_statements')"), "2");
 
+    done(&third.query("set statement_timeout = 500"));
     done(&first.query("begin; select 1"));
     send(&mut second, "select 2");
     await_waiters(&mut admin, "StatementLimit", "= 1");
     done(&other.query("select pg_advisory_lock(1)"));
-    done(&third.query("set statement_timeout = 50"));
     assert_eq!(state(&third.query("select 3")), "57014");
 
     // Whoever has a place goes on, and so does a superuser.
@@ -109,10 +109,6 @@ fn the_sessions_of_a_role_share_its_memory() {
     done(&admin.query("create role small login; alter role small set sharddb.memory_limit = '16MB'"));
     let [mut first, mut second] = ["small"; 2].map(|role| login(process.sql, role));
     let wide = |rows: u32| format!("select n || repeat('x', 1000) v from generate_series(1, {rows}) n offset 0");
-    for refused in ["select repeat('x', 20000000)", &format!("select array_agg(v) is null from ({}) t", wide(20_000))] {
-        assert_eq!(state(&first.query(refused)), "53200", "{refused}");
-        done(&admin.query(&format!("select from ({refused}) t")));
-    }
     let cursor = format!("declare c cursor with hold for {}", wide(10_000));
     done(&first.query(&cursor));
     assert_eq!(state(&second.query(&cursor)), "53200");
@@ -124,6 +120,13 @@ fn the_sessions_of_a_role_share_its_memory() {
     assert!((0..100).find(prepare).is_some_and(|prepared| prepared > 0));
     done(&first.query("deallocate all"));
     done(&first.query(&format!("prepare again as {list}")));
+
+    // These come last: the tasks of a failed query free their memory a moment after its error.
+    done(&second.query("close c"));
+    for refused in ["select repeat('x', 20000000)", &format!("select array_agg(v) is null from ({}) t", wide(20_000))] {
+        assert_eq!(state(&first.query(refused)), "53200", "{refused}");
+        done(&admin.query(&format!("select from ({refused}) t")));
+    }
 }
 
 #[test]
@@ -142,6 +145,16 @@ fn what_no_operator_counts_ends_before_the_node_does() {
     ] {
         assert_eq!(state(&session.query(&statement)), expected, "{statement:.80}");
         assert_eq!(ask(&mut session, "select length(repeat('x', 20000000))"), "20000000");
+    }
+}
+
+#[test]
+fn plans_with_large_constants_do_not_fill_the_node() {
+    let process = Process::start_with(directory(), &["--memory", "256MB"]);
+    let mut session = Raw::session(process.sql);
+    for number in 0..40 {
+        let query = format!("select repeat('x', 20000000) is null as c{number}, repeat('y', 20000000) = version()");
+        done(&session.query(&query));
     }
 }
 

@@ -1,10 +1,14 @@
 //! What the kernel counts for the process beyond the [heap](crate::heap): RocksDB's memory, and what the allocator holds back.
 //!
-//! Usually that stays within its budgets. After large values it does not, so large work goes by it, too.
+//! Usually that stays within its budgets. After large values or with many threads it does not. So the allocator is told when the
+//! process nears its limit, and large work goes by the kernel's count, too.
 
-use std::sync::{
-    OnceLock,
-    atomic::{AtomicUsize, Ordering},
+use std::{
+    sync::{
+        OnceLock,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::{Duration, Instant},
 };
 
 use crate::heap;
@@ -12,9 +16,18 @@ use crate::heap;
 /// The kernel is asked again once the heap has changed by so much.
 const SAMPLE_BYTES: usize = 4 << 20;
 
-struct Limit {
-    bytes: usize,
-    release: fn(),
+/// Between looks for memory pressure.
+const LOOK_INTERVAL: Duration = Duration::from_millis(20);
+/// Pressure lasts so long after memory was last short, since it is what keeps it from being short again.
+const PRESSURE_TIME: Duration = Duration::from_secs(30);
+
+/// The resident memory that the process should stay within, and how its allocator helps with that.
+pub struct Limit {
+    pub bytes: usize,
+    /// Returns freed memory to the system now.
+    pub release: fn(),
+    /// Trades speed for memory, or no longer.
+    pub set_pressure: fn(bool),
 }
 
 static LIMIT: OnceLock<Limit> = OnceLock::new();
@@ -22,9 +35,32 @@ static LIMIT: OnceLock<Limit> = OnceLock::new();
 static HEAP_BYTES: AtomicUsize = AtomicUsize::new(0);
 static OTHER_BYTES: AtomicUsize = AtomicUsize::new(0);
 
-/// Sets the resident bytes that large work must not take the process beyond. `release` has the allocator return freed memory.
-pub fn set_limit(bytes: usize, release: fn()) {
-    LIMIT.get_or_init(|| Limit { bytes, release });
+/// The first one counts.
+pub fn set_limit(limit: Limit) {
+    LIMIT.get_or_init(|| limit);
+}
+
+/// Tells the allocator while three quarters of the limit are resident, which full caches alone do not reach.
+#[derive(Default)]
+pub(crate) struct PressureMonitor {
+    looked: Option<Instant>,
+    /// When memory was last short, while there is pressure.
+    short: Option<Instant>,
+}
+
+impl PressureMonitor {
+    pub(crate) fn look(&mut self, now: Instant) {
+        let Some(limit) = LIMIT.get() else { return };
+        if self.looked.is_some_and(|looked| now - looked < LOOK_INTERVAL) {
+            return;
+        }
+        self.looked = Some(now);
+        let is_short = anonymous_bytes().is_some_and(|bytes| bytes > limit.bytes / 4 * 3);
+        let short = if is_short { Some(now) } else { self.short.filter(|short| now - *short < PRESSURE_TIME) };
+        if std::mem::replace(&mut self.short, short).is_some() != short.is_some() {
+            (limit.set_pressure)(short.is_some());
+        }
+    }
 }
 
 /// Resident memory that no file backs, if the system tells it.

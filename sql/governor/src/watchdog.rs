@@ -22,7 +22,7 @@ use std::{
 use tokio::runtime::Handle;
 use types::interrupt;
 
-use crate::scheduler;
+use crate::{resident::PressureMonitor, scheduler};
 
 /// Workers that the runtime must have beyond those that it is to use.
 pub const RESERVE_WORKERS: usize = 1;
@@ -53,9 +53,11 @@ pub fn start(workers: Handle, processors: usize) -> io::Result<Watchdog> {
     let stopped = Arc::clone(&stops);
     let thread = thread::Builder::new().name("sharddb-governor".to_owned()).spawn(move || {
         let mut guard = WorkerGuard { reserve: Reserve::block(&workers), probe: None, workers };
+        let mut pressure = PressureMonitor::default();
         while !stopped.load(Ordering::Relaxed) {
             interrupt::check_soon();
             guard.look(Instant::now());
+            pressure.look(Instant::now());
             thread::park_timeout(if scheduler::tick() { scheduler::SLICE } else { DORMANT_INTERVAL });
         }
     })?;

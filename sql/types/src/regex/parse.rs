@@ -53,8 +53,8 @@ pub(super) struct Parsed {
 
 /// Parentheses in parentheses: what follows them down stays within any stack.
 const DEPTH_MAX: usize = 200;
-/// A library compiles the automata in one go, with some hundred bytes for each character. Far shorter patterns exceed their size.
-const BYTES_MAX: usize = 1 << 20;
+/// A library compiles the automata in one go, with some hundred bytes for each character.
+const BYTES_MAX: usize = 256 << 10;
 
 struct Parser<'p> {
     lexer: Lexer<'p>,

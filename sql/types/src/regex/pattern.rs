@@ -16,6 +16,10 @@ use crate::interrupt;
 
 /// Patterns kept compiled in a thread: PostgreSQL keeps as many.
 const CACHED_MAX: usize = 32;
+/// Their memory, apart from the newest one's.
+const CACHED_BYTES_MAX: usize = 8 << 20;
+/// About what the tree takes for a byte of the pattern.
+const TREE_BYTES: usize = 256;
 
 /// Start and end of the match and of each group, in bytes.
 pub type Places = Vec<Option<(usize, usize)>>;
@@ -168,7 +172,13 @@ pub fn compile(pattern: &str, options: Options) -> SqlResult<Rc<Pattern>> {
         }
         let compiled = Rc::new(Pattern::new(pattern, options)?);
         cache.push_front((pattern.to_owned(), options, compiled.clone()));
-        cache.truncate(CACHED_MAX);
+        let mut bytes = 0;
+        let fits = |(known, _, compiled): &&(String, Options, Rc<Pattern>)| {
+            bytes += known.len() * TREE_BYTES + compiled.search.as_ref().map_or(0, Search::memory_bytes);
+            bytes <= CACHED_BYTES_MAX
+        };
+        let older = cache.iter().skip(1).take(CACHED_MAX - 1).take_while(fits).count();
+        cache.truncate(1 + older);
         Ok(compiled)
     })
 }

@@ -41,6 +41,10 @@ impl Search {
         Some(Self { first, all, cache, short })
     }
 
+    pub(super) fn memory_bytes(&self) -> usize {
+        self.first.memory_usage() + self.all.get_nfa().memory_usage()
+    }
+
     pub(super) fn is_match(&self, text: &str) -> bool {
         if self.is_long(text.len())
             && let Ok(end) = self.end(text, 0, Anchored::No, true)

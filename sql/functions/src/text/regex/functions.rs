@@ -3,6 +3,7 @@
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     ArrayValue, Datum, Oid,
+    interrupt::Polled,
     regex::{Options, Pattern, Places, compile, next_character},
 };
 
@@ -54,7 +55,7 @@ pub(crate) fn matches(text: &str, pattern: &str, letters: &str) -> SqlResult<Vec
     let flags = Options::parse(letters)?;
     let pattern = compile(pattern, flags)?;
     let all = if flags.global { pattern.find_all(text)? } else { pattern.find_at(text, 0)?.into_iter().collect() };
-    Ok(all.iter().map(|places| groups(&pattern, text, places)).collect())
+    Ok(all.iter().polled().map(|places| groups(&pattern, text, places)).collect())
 }
 
 /// The parts between matches. Empty matches at the ends and next to another match do not count.
@@ -76,7 +77,7 @@ pub(crate) fn split<'t>(text: &'t str, pattern: &str, letters: &str, name: &str)
 
 fn split_to_array(text: &str, pattern: &str, letters: &str) -> SqlResult<ArrayValue> {
     let parts = split(text, pattern, letters, "regexp_split_to_array")?;
-    let values: Vec<Datum> = parts.into_iter().map(Datum::text).collect();
+    let values: Vec<Datum> = parts.into_iter().polled().map(Datum::text).collect();
     Ok(ArrayValue { element: T, dims: vec![(values.len() as i32, 1)], values })
 }
 
@@ -84,6 +85,7 @@ fn split_to_array(text: &str, pattern: &str, letters: &str) -> SqlResult<ArrayVa
 fn expand(replacement: &str, text: &str, places: &Places, out: &mut String) {
     let mut chars = replacement.chars();
     while let Some(c) = chars.next() {
+        types::interrupt::poll();
         if c != '\\' {
             out.push(c);
             continue;
