@@ -14,11 +14,19 @@ use proto::kv::Workload;
 
 use crate::{
     pool::{Membership, StatementSlot},
-    running,
+    running, watchdog,
 };
 
 /// What a statement may compute before it has to take turns: several times what one by key needs.
 const SHORT: Duration = Duration::from_millis(2);
+
+/// Sessions of a pool that are too few to fill the runtime's queue.
+const FEW_SESSIONS: usize = 32;
+
+#[inline]
+fn adds_to_overload(membership: &Membership) -> bool {
+    watchdog::is_overloaded() && membership.peers() > FEW_SESSIONS
+}
 
 /// Why a statement is held back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -101,6 +109,7 @@ impl Meter {
         self.used.store(0, Ordering::Relaxed);
         let membership = self.membership.load();
         membership.share.is_throttled.load(Ordering::Relaxed)
+            || adds_to_overload(&membership)
             || membership.pools().any(|(_, limits)| limits.statements.is_some())
     }
 
@@ -120,7 +129,8 @@ impl Meter {
             self.has_slots.store(!slots.is_empty(), Ordering::Relaxed);
             *self.slots.lock() = slots;
         }
-        running::take_turn().await;
+        let is_queued = !may_be_awaited && adds_to_overload(&self.membership.load());
+        running::take_turn(is_queued).await;
     }
 
     /// The client has all its answers. `has_session_locks` is asked only under a limit.

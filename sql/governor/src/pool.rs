@@ -96,6 +96,11 @@ pub(crate) struct Membership {
 }
 
 impl Membership {
+    /// About how many sessions and fragments have the same share of the processors.
+    pub(crate) fn peers(&self) -> usize {
+        Arc::strong_count(&self.share)
+    }
+
     pub(crate) fn new(workload: Workload) -> Self {
         let weighted = workload.pools.iter().find_map(|pool| Some(((pool.role, pool.database), pool.cpu_weight?)));
         let (id, weight) = weighted.unwrap_or(((workload.role, 0), DEFAULT_WEIGHT));

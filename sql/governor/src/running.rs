@@ -86,7 +86,11 @@ fn metered<T>(meter: &Arc<Meter>, permit: Option<Permit>, work: impl FnOnce() ->
 
 /// Runs a connection under its session's meter.
 pub async fn scope<F: Future + Unpin>(meter: Arc<Meter>, mut work: F) -> F::Output {
-    poll_fn(|context| metered(&meter, None, || std::pin::Pin::new(&mut work).poll(context))).await
+    poll_fn(|context| {
+        watchdog::note_poll();
+        metered(&meter, None, || std::pin::Pin::new(&mut work).poll(context))
+    })
+    .await
 }
 
 /// The meter of the work that runs on this thread.
@@ -158,11 +162,11 @@ impl Meter {
     }
 }
 
-/// Waits for a permit, if the running work needs one, without taking a thread.
-pub(crate) async fn take_turn() {
+/// Waits for a permit without taking a thread, if the running work needs one or `in_any_case`.
+pub(crate) async fn take_turn(in_any_case: bool) {
     let Some(meter) = current() else { return };
     with(|running| running.permit = None);
-    let mut ticket = None;
+    let mut ticket = in_any_case.then(|| scheduler::request(&meter)).flatten();
     let permit = poll_fn(|context| poll_permit(&meter, &mut ticket, context)).await;
     with(|running| running.permit = permit);
 }

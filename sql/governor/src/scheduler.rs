@@ -235,6 +235,12 @@ pub(crate) fn tick() -> bool {
     })
 }
 
+/// How many wait for a permit.
+pub(crate) fn backlog() -> usize {
+    let waiting = |state: &mut State| state.accounts.values().map(|account| account.waiting.len()).sum();
+    SCHEDULER.get().map_or(0, |scheduler| scheduler.change(waiting))
+}
+
 /// Whether several pools are busy.
 pub(crate) fn is_contended() -> bool {
     IS_CONTENDED.load(Ordering::Relaxed)

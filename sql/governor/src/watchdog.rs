@@ -2,7 +2,10 @@
 //!
 //! A computation that comes to no checkpoint keeps its worker. So the runtime has one worker more than processors, which a task
 //! keeps blocked: it is in reserve, and costs nothing. A thread outside the runtime spawns an empty task now and then. If that is
-//! not run in time, the runtime counts as stalled, and the reserve is released.
+//! not run in time and few statements have been polled meanwhile, the runtime counts as stalled, and the reserve is released.
+//!
+//! If it is merely late, the runtime is overloaded: its queue has thousands of sessions, and heartbeats wait behind them. Then new
+//! statements wait for a turn in the scheduler instead, until that has no backlog.
 //!
 //! # Invariant
 //! While the runtime counts as stalled, each poll of a statement first hands its worker to another thread. It ceases to count so
@@ -12,7 +15,7 @@ use std::{
     io,
     sync::{
         Arc,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicU32, Ordering},
         mpsc,
     },
     thread::{self, JoinHandle},
@@ -29,16 +32,37 @@ pub const RESERVE_WORKERS: usize = 1;
 
 /// Time between ticks while nobody waits for a permit: short beside a lease and the timeout of a ping.
 const DORMANT_INTERVAL: Duration = Duration::from_millis(100);
-/// How long a probe may wait for a worker: several times what a computation with checkpoints keeps one.
-const PROBE_TIME: Duration = Duration::from_millis(80);
+/// How long a probe may wait for a worker: a twentieth of the time between heartbeats.
+const PROBE_TIME: Duration = Duration::from_millis(10);
+/// Over how long the polls are counted after that: several times what a computation with checkpoints keeps a worker.
+const STALL_TIME: Duration = Duration::from_millis(80);
+/// With fewer in that time the workers are stuck, or as good as that.
+const POLLS_MIN: u32 = 40;
+/// Waiters for a turn that would overload the runtime again if they were let in at once.
+const BACKLOG_MIN: usize = 64;
 /// How long the reserve works before it is tried whether the others are back.
 const RELEASE_TIME: Duration = Duration::from_secs(1);
 
 static IS_STALLED: AtomicBool = AtomicBool::new(false);
+static IS_OVERLOADED: AtomicBool = AtomicBool::new(false);
+/// Polls of sessions that have begun while the runtime was overloaded.
+static POLLS: AtomicU32 = AtomicU32::new(0);
 
 #[inline]
 pub(crate) fn is_stalled() -> bool {
     IS_STALLED.load(Ordering::SeqCst)
+}
+
+#[inline]
+pub(crate) fn is_overloaded() -> bool {
+    IS_OVERLOADED.load(Ordering::Relaxed)
+}
+
+#[inline]
+pub(crate) fn note_poll() {
+    if is_overloaded() {
+        POLLS.fetch_add(1, Ordering::Relaxed);
+    }
 }
 
 /// The thread that watches the runtime and ticks the scheduler. It ends, and frees the reserve, when this is dropped.
@@ -58,7 +82,11 @@ pub fn start(workers: Handle, processors: usize) -> io::Result<Watchdog> {
             interrupt::check_soon();
             guard.look(Instant::now());
             pressure.look(Instant::now());
-            thread::park_timeout(if scheduler::tick() { scheduler::SLICE } else { DORMANT_INTERVAL });
+            thread::park_timeout(if scheduler::tick() || is_overloaded() {
+                scheduler::SLICE
+            } else {
+                DORMANT_INTERVAL
+            });
         }
     })?;
     scheduler::start(processors, thread.thread().clone());
@@ -107,8 +135,31 @@ impl Reserve {
 struct Probe {
     task: tokio::task::JoinHandle<()>,
     spawned: Instant,
+    /// It has run, but not within [`PROBE_TIME`].
+    was_late: Arc<AtomicBool>,
+    /// Since when polls are counted.
+    counted: Option<Instant>,
     /// The reserve was blocked all the time, so another worker has to run it.
     excludes_reserve: bool,
+}
+
+impl Probe {
+    fn spawn(workers: &Handle, spawned: Instant, excludes_reserve: bool) -> Self {
+        let was_late = Arc::new(AtomicBool::new(false));
+        let reported = Arc::clone(&was_late);
+        let task = workers.spawn(async move { reported.store(spawned.elapsed() > PROBE_TIME, Ordering::Relaxed) });
+        Self { task, spawned, was_late, counted: None, excludes_reserve }
+    }
+
+    /// For one that has not run yet.
+    fn finds_stall(&mut self, now: Instant) -> bool {
+        if now - self.spawned <= PROBE_TIME || self.counted.is_some_and(|since| now - since < STALL_TIME) {
+            return false;
+        }
+        IS_OVERLOADED.store(true, Ordering::Relaxed);
+        let polls = POLLS.swap(0, Ordering::Relaxed);
+        self.counted.replace(now).is_some() && polls < POLLS_MIN
+    }
 }
 
 struct WorkerGuard {
@@ -121,7 +172,7 @@ impl WorkerGuard {
     fn look(&mut self, now: Instant) {
         match &mut self.probe {
             Some(probe) if !probe.task.is_finished() => {
-                if now - probe.spawned > PROBE_TIME {
+                if probe.finds_stall(now) {
                     IS_STALLED.store(true, Ordering::SeqCst);
                     probe.excludes_reserve = false;
                     self.reserve = Reserve::Released { since: now };
@@ -131,12 +182,15 @@ impl WorkerGuard {
             Some(probe) if probe.excludes_reserve && is_stalled() => IS_STALLED.store(false, Ordering::SeqCst),
             _ => {}
         }
+        let was_late = self.probe.as_ref().is_some_and(|probe| probe.was_late.load(Ordering::Relaxed));
+        let is_overloaded = was_late || (is_overloaded() && scheduler::backlog() >= BACKLOG_MIN);
+        IS_OVERLOADED.store(is_overloaded, Ordering::Relaxed);
         let excludes_reserve = self.reserve.has_worker();
         if matches!(self.reserve, Reserve::Released { since } if now - since > RELEASE_TIME) {
             tracing::debug!("all workers were busy for long, so the reserve has served");
             self.reserve = Reserve::block(&self.workers);
         }
-        self.probe = Some(Probe { task: self.workers.spawn(async {}), spawned: now, excludes_reserve });
+        self.probe = Some(Probe::spawn(&self.workers, now, excludes_reserve));
     }
 }
 
