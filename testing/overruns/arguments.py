@@ -132,7 +132,9 @@ PLAIN = {
     "txid_snapshot": "1:2:", "uuid": "0" * 32, "int8range": "[1,2)", "numrange": "[1,2)", "daterange": "empty", "tsrange": "empty",
     "tstzrange": "empty", "aclitem[]": "{postgres=r/postgres}", '"char"[]': "{a}", "ean13": "9780393040029", "isbn": "0393040029",
     "isbn13": "9780393040029", "ismn": "M230671187", "ismn13": "9790230671187", "issn": "14364522", "issn13": "9771436452008",
-    "upc": "220356483481",
+    "upc": "220356483481", "datemultirange": "{}", "int8multirange": "{[1,2)}", "nummultirange": "{[1,2)}", "tsmultirange": "{}",
+    "tstzmultirange": "{}", "regcollation": '"C"', "regnamespace": "public", "regoper": "||/", "regoperator": "+(int4,int4)",
+    "regprocedure": "now()",
 }  # fmt: skip
 
 # Types whose arguments are those of another one.

@@ -42,6 +42,7 @@ async fn objection(engine: Option<Engine>) -> Option<Outcome> {
 
 impl rpc::Service for Served {
     fn request(&self, _from: NodeId, request: Request) -> BoxFuture<'static, Response> {
+        governor::note_remote_request();
         self.hub.request(request)
     }
 

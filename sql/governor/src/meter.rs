@@ -18,7 +18,10 @@ use crate::{
 };
 
 /// What a statement may compute before it has to take turns: several times what one by key needs.
-const SHORT: Duration = Duration::from_millis(2);
+pub(crate) const SHORT: Duration = Duration::from_millis(2);
+/// Checkpoints that a statement passes in any case. Time includes that in which the system has run other threads, so on a busy machine
+/// statements by key would pass for long ones, and each would wait with a thread of its own.
+const FREE_CHECKPOINTS: u32 = 8;
 
 /// Sessions of a pool that are too few to fill the runtime's queue.
 const FEW_SESSIONS: usize = 32;
@@ -55,6 +58,8 @@ pub struct Meter {
     pub(crate) membership: ArcSwap<Membership>,
     /// Nanoseconds that the running statement has computed.
     used: AtomicU64,
+    /// Those that it has come to since it needs a permit.
+    checkpoints: AtomicU32,
     /// Bytes that its tasks have allocated less those that they have freed, since its transaction began. This overstates what it
     /// has, since tasks of the node free some of them.
     pub(crate) growth: AtomicIsize,
@@ -81,9 +86,21 @@ impl Drop for Waiting {
 
 impl Meter {
     pub fn new(workload: Workload) -> Arc<Self> {
-        let (used, growth, growth_before, held, temp_file_bytes, waiting, slots, has_slots) = Default::default();
+        let (used, checkpoints, growth, growth_before, held, temp_file_bytes, waiting, slots, has_slots) =
+            Default::default();
         let membership = ArcSwap::from_pointee(Membership::new(workload));
-        Arc::new(Self { membership, used, growth, growth_before, held, temp_file_bytes, waiting, slots, has_slots })
+        Arc::new(Self {
+            membership,
+            used,
+            checkpoints,
+            growth,
+            growth_before,
+            held,
+            temp_file_bytes,
+            waiting,
+            slots,
+            has_slots,
+        })
     }
 
     /// Whose work it counts, with their limits.
@@ -107,6 +124,7 @@ impl Meter {
     #[inline]
     pub fn begin_statement(&self) -> bool {
         self.used.store(0, Ordering::Relaxed);
+        self.checkpoints.store(0, Ordering::Relaxed);
         let membership = self.membership.load();
         membership.share.is_throttled.load(Ordering::Relaxed)
             || adds_to_overload(&membership)
@@ -173,6 +191,13 @@ impl Meter {
     /// Whether it may compute only with a permit of the scheduler.
     pub(crate) fn needs_permit(&self) -> bool {
         self.used() > SHORT || self.membership.load().share.is_throttled.load(Ordering::Relaxed)
+    }
+
+    /// Whether it has to wait for one at the checkpoint that it has come to.
+    pub(crate) fn waits_at_checkpoint(&self) -> bool {
+        self.needs_permit()
+            && (self.checkpoints.load(Ordering::Relaxed) >= FREE_CHECKPOINTS
+                || self.checkpoints.fetch_add(1, Ordering::Relaxed) >= FREE_CHECKPOINTS)
     }
 }
 

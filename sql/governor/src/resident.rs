@@ -16,6 +16,8 @@ use crate::heap;
 /// The kernel is asked again once the heap has changed by so much.
 const SAMPLE_BYTES: usize = 4 << 20;
 
+/// What a computing thread makes resident with huge pages.
+const THREAD_BYTES: usize = 10 << 20;
 /// Between looks for memory pressure.
 const LOOK_INTERVAL: Duration = Duration::from_millis(20);
 /// Pressure lasts so long after memory was last short, since it is what keeps it from being short again.
@@ -40,7 +42,8 @@ pub fn set_limit(limit: Limit) {
     LIMIT.get_or_init(|| limit);
 }
 
-/// Tells the allocator while three quarters of the limit are resident, which full caches alone do not reach.
+/// Tells the allocator while three quarters of the limit are resident, which full caches alone do not reach, or while threads
+/// could take half of it.
 #[derive(Default)]
 pub(crate) struct PressureMonitor {
     looked: Option<Instant>,
@@ -55,7 +58,9 @@ impl PressureMonitor {
             return;
         }
         self.looked = Some(now);
-        let is_short = anonymous_bytes().is_some_and(|bytes| bytes > limit.bytes / 4 * 3);
+        let is_short = Status::read().is_some_and(|status| {
+            status.bytes > limit.bytes / 4 * 3 || status.threads * THREAD_BYTES > limit.bytes / 2
+        });
         let short = if is_short { Some(now) } else { self.short.filter(|short| now - *short < PRESSURE_TIME) };
         if std::mem::replace(&mut self.short, short).is_some() != short.is_some() {
             (limit.set_pressure)(short.is_some());
@@ -63,17 +68,27 @@ impl PressureMonitor {
     }
 }
 
-/// Resident memory that no file backs, if the system tells it.
-fn anonymous_bytes() -> Option<usize> {
-    let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:"))?;
-    line.trim_end_matches("kB").trim().parse::<usize>().ok()?.checked_mul(1024)
+struct Status {
+    /// Resident, and backed by no file.
+    bytes: usize,
+    threads: usize,
+}
+
+impl Status {
+    /// If the system tells it.
+    fn read() -> Option<Self> {
+        let text = std::fs::read_to_string("/proc/self/status").ok()?;
+        let number = |name| -> Option<usize> {
+            text.lines().find_map(|line| line.strip_prefix(name))?.trim_end_matches("kB").trim().parse().ok()
+        };
+        Some(Self { bytes: number("RssAnon:")?.checked_mul(1024)?, threads: number("Threads:")? })
+    }
 }
 
 fn sample() {
     let heap = heap::total();
     HEAP_BYTES.store(heap, Ordering::Relaxed);
-    OTHER_BYTES.store(anonymous_bytes().unwrap_or(0).saturating_sub(heap), Ordering::Relaxed);
+    OTHER_BYTES.store(Status::read().map_or(0, |status| status.bytes).saturating_sub(heap), Ordering::Relaxed);
 }
 
 /// The bytes that are left. Before the answer is not enough, freed memory is returned to the system.

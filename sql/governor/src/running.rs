@@ -61,7 +61,7 @@ impl Running {
             self.charge_time(now);
         }
         self.permit.take_if(|permit| permit.is_used_up(now));
-        if self.permit.is_some() || !self.meter.needs_permit() { None } else { scheduler::request(&self.meter) }
+        if self.permit.is_some() || !self.meter.waits_at_checkpoint() { None } else { scheduler::request(&self.meter) }
     }
 }
 

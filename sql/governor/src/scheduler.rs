@@ -11,7 +11,7 @@ use std::{
     collections::BTreeMap,
     sync::{
         Arc, OnceLock,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicU32, Ordering},
     },
     task::{Poll, Waker},
     thread::Thread,
@@ -23,6 +23,7 @@ use sql_error::SqlResult;
 
 use crate::{
     Meter, WaitEvent, Waiting,
+    meter::SHORT,
     pool::{Pool, PoolId},
     shares::{Claim, Shares},
 };
@@ -39,8 +40,10 @@ const CANCEL_INTERVAL: Duration = Duration::from_millis(100);
 const DEMOTION_MAX: Duration = Duration::from_secs(1);
 
 /// A pool that does not wait is taken to need so many times what it uses. Its statements also cause work that no meter sees, in
-/// Raft and the kernel, and they use less than they would while others are in their way.
-const HEADROOM: f64 = 3.0;
+/// Raft and the kernel, and they use less than they would while others are in their way. It is multiplied by how much the pool outweighs those.
+const HEADROOM: f64 = 5.0;
+/// What a request of another node counts as. It names no role and never waits, so long computations leave room for all of them.
+const REMOTE_REQUEST_SECONDS: f64 = 50e-6;
 /// Seconds over which use is averaged.
 const AVERAGED_SECONDS: f64 = 0.2;
 /// The average use, in processors, below which a pool without sessions is forgotten.
@@ -53,6 +56,7 @@ const DEBT_SECONDS: f64 = 0.2;
 
 static SCHEDULER: OnceLock<Scheduler> = OnceLock::new();
 static IS_CONTENDED: AtomicBool = AtomicBool::new(false);
+static REMOTE_REQUESTS: AtomicU32 = AtomicU32::new(0);
 
 struct Scheduler {
     state: Mutex<State>,
@@ -66,6 +70,8 @@ struct State {
     /// Tickets so far.
     issued: u64,
     ticked: Instant,
+    /// The average use by requests of other nodes, in processors.
+    remote_rate: f64,
     /// The next tick is far off.
     is_dormant: bool,
     /// Tasks that have got a permit and do not know it yet.
@@ -92,8 +98,8 @@ struct Account {
     rate: f64,
     /// Processors that it may use; `None` if nobody competes.
     entitlement: Option<f64>,
-    /// When each permit was granted, by its number.
-    running: BTreeMap<u64, Instant>,
+    /// When each permit was granted and whether its holder is long, by its number.
+    running: BTreeMap<u64, (Instant, bool)>,
     waiting: BTreeMap<Rank, Arc<Grant>>,
 }
 
@@ -103,6 +109,8 @@ type Rank = (Instant, u64);
 /// Where a waiter hears that it has a permit.
 #[derive(Default)]
 struct Grant {
+    /// The waiter has computed for more than [`SHORT`].
+    is_long: bool,
     state: Mutex<GrantState>,
     granted: Condvar,
 }
@@ -126,10 +134,21 @@ impl Account {
         self.balance -= seconds;
     }
 
-    fn claim(&self) -> Claim {
-        let is_held_back = !self.waiting.is_empty() || self.pool.is_throttled.load(Ordering::Relaxed);
-        let demand = if is_held_back { f64::INFINITY } else { HEADROOM * self.rate };
-        Claim { weight: self.pool.weight.load(Ordering::Relaxed).into(), demand }
+    fn weight(&self) -> f64 {
+        self.pool.weight.load(Ordering::Relaxed).into()
+    }
+
+    fn is_held_back(&self) -> bool {
+        !self.waiting.is_empty() || self.pool.is_throttled.load(Ordering::Relaxed)
+    }
+
+    /// `rival_weight` is the highest among the pools that are held back.
+    fn claim(&self, rival_weight: Option<f64>) -> Claim {
+        if self.is_held_back() {
+            return Claim { weight: self.weight(), demand: f64::INFINITY };
+        }
+        let advantage = rival_weight.map_or(1.0, |rival| (self.weight() / rival).max(1.0));
+        Claim { weight: self.weight(), demand: HEADROOM * self.rate * advantage }
     }
 
     fn refill(&mut self, entitlement: Option<f64>, seconds: f64) {
@@ -147,7 +166,15 @@ impl Account {
 
 impl State {
     fn new(processors: usize, now: Instant) -> Self {
-        Self { processors, accounts: BTreeMap::new(), issued: 0, ticked: now, is_dormant: true, granted: Vec::new() }
+        Self {
+            processors,
+            accounts: BTreeMap::new(),
+            issued: 0,
+            ticked: now,
+            remote_rate: 0.0,
+            is_dormant: true,
+            granted: Vec::new(),
+        }
     }
 
     fn account(&mut self, pool: &Arc<Pool>) -> &mut Account {
@@ -156,7 +183,10 @@ impl State {
 
     fn enqueue(&mut self, pool: &Arc<Pool>, used: Duration, now: Instant) -> (Rank, Arc<Grant>) {
         self.issued += 1;
-        let (rank, grant) = ((now + used.min(DEMOTION_MAX), self.issued), Arc::<Grant>::default());
+        let (rank, grant) = (
+            (now + used.min(DEMOTION_MAX), self.issued),
+            Arc::new(Grant { is_long: used > SHORT, ..Grant::default() }),
+        );
         self.account(pool).waiting.insert(rank, Arc::clone(&grant));
         self.dispatch(now);
         (rank, grant)
@@ -171,17 +201,31 @@ impl State {
         self.dispatch(now);
     }
 
+    /// How many long computations may run: on what the requests of other nodes leave, and on half of the processors in any case.
+    fn long_permits(&self) -> usize {
+        let (processors, remote) = (self.processors as f64, HEADROOM * self.remote_rate);
+        if remote < (1.0 - NEARLY_ALL) * processors {
+            return usize::MAX;
+        }
+        ((processors - remote).max(processors / 2.0) as usize).max(1)
+    }
+
     /// Grants as many permits as may be out, each to the pool that has the fewest.
     fn dispatch(&mut self, now: Instant) {
         let running: usize = self.accounts.values().map(|account| account.running.len()).sum();
         for _ in running..PERMITS_OF_PROCESSOR * self.processors {
+            let holders = self.accounts.values().flat_map(|account| account.running.values());
+            let takes_long = holders.filter(|(_, is_long)| *is_long).count() < self.long_permits();
             let ready = self.accounts.values_mut().filter(|account| account.may_run_more());
-            let firsts = ready.filter_map(|account| Some((*account.waiting.first_key_value()?.0, account)));
+            let firsts = ready.filter_map(|account| {
+                let (rank, grant) = account.waiting.first_key_value()?;
+                (takes_long || !grant.is_long).then_some(*rank).map(|rank| (rank, account))
+            });
             let Some((rank, account)) = firsts.min_by_key(|(rank, account)| (account.running.len(), *rank)) else {
                 return;
             };
             let grant = account.waiting.remove(&rank).expect("it is the first waiter");
-            account.running.insert(rank.1, now);
+            account.running.insert(rank.1, (now, grant.is_long));
             let mut state = grant.state.lock();
             state.is_granted = true;
             self.granted.extend(state.waker.take());
@@ -190,20 +234,23 @@ impl State {
     }
 
     /// Divides the processors anew, and answers whether several pools are busy.
-    fn tick(&mut self, now: Instant) -> bool {
+    fn tick(&mut self, now: Instant, remote_requests: u32) -> bool {
         let seconds = (now - std::mem::replace(&mut self.ticked, now)).as_secs_f64();
         let processors = self.processors as f64;
+        let averaged = |rate: f64, used: f64| (rate * AVERAGED_SECONDS + used) / (AVERAGED_SECONDS + seconds);
         for account in self.accounts.values_mut() {
             account.bill();
-            account.rate =
-                (account.rate * AVERAGED_SECONDS + std::mem::take(&mut account.used)) / (AVERAGED_SECONDS + seconds);
-            account.running.retain(|_, granted| now - *granted < EXPIRY);
+            account.rate = averaged(account.rate, std::mem::take(&mut account.used));
+            account.running.retain(|_, (granted, _)| now - *granted < EXPIRY);
         }
-        let claims: Vec<Claim> = self.accounts.values().map(Account::claim).collect();
+        self.remote_rate = averaged(self.remote_rate, f64::from(remote_requests) * REMOTE_REQUEST_SECONDS);
+        let rivals = self.accounts.values().filter(|account| account.is_held_back());
+        let rival_weight = rivals.map(Account::weight).reduce(f64::max);
+        let claims: Vec<Claim> = self.accounts.values().map(|account| account.claim(rival_weight)).collect();
         let busy = claims.iter().filter(|claim| claim.demand > (1.0 - NEARLY_ALL) * processors).count();
         let shares = Shares::new(processors, claims);
         for account in self.accounts.values_mut() {
-            let entitlement = shares.entitlement(account.claim());
+            let entitlement = shares.entitlement(account.claim(rival_weight));
             account.refill(Some(entitlement).filter(|own| *own < NEARLY_ALL * processors), seconds);
         }
         self.dispatch(now);
@@ -224,7 +271,7 @@ pub(crate) fn tick() -> bool {
         for pool in pools {
             state.account(&pool);
         }
-        let is_contended = state.tick(Instant::now());
+        let is_contended = state.tick(Instant::now(), REMOTE_REQUESTS.swap(0, Ordering::Relaxed));
         IS_CONTENDED.store(is_contended, Ordering::Relaxed);
         let is_in_use = |account: &Account| !(account.running.is_empty() && account.waiting.is_empty());
         // Recent use outlives the pool's sessions, or a new connection for each statement would escape its share.
@@ -233,6 +280,12 @@ pub(crate) fn tick() -> bool {
         state.is_dormant = !is_contended && !state.accounts.values().any(is_in_use);
         !state.is_dormant
     })
+}
+
+/// Another node has asked for a read or a write by key.
+#[inline]
+pub fn note_remote_request() {
+    REMOTE_REQUESTS.fetch_add(1, Ordering::Relaxed);
 }
 
 /// How many wait for a permit.
@@ -298,7 +351,7 @@ impl Ticket {
     /// Blocks the thread until the permit is granted or `ended` fails.
     pub(crate) fn wait(mut self, ended: impl Fn() -> SqlResult<()>) -> SqlResult<Permit> {
         loop {
-            let Grant { state, granted } = &*self.grant;
+            let Grant { state, granted, .. } = &*self.grant;
             granted.wait_while_for(&mut state.lock(), |state| !state.is_granted, CANCEL_INTERVAL);
             ended()?;
             if let Some(permit) = self.try_take() {
@@ -328,12 +381,14 @@ mod tests {
     struct Model {
         state: State,
         now: Instant,
+        /// In each slice.
+        remote_requests: u32,
     }
 
     impl Model {
         fn new() -> Self {
             let now = Instant::now();
-            Self { state: State::new(2, now), now }
+            Self { state: State::new(2, now), now, remote_requests: 0 }
         }
 
         fn ask(&mut self, pool: &Arc<Pool>, used: Duration) -> (Rank, Arc<Grant>) {
@@ -351,7 +406,7 @@ mod tests {
                     self.ask(pool, DEMOTION_MAX);
                 }
             }
-            self.state.tick(self.now);
+            self.state.tick(self.now, self.remote_requests);
             held.map(|numbers| numbers.len())
         }
     }
@@ -394,13 +449,24 @@ mod tests {
     }
 
     #[test]
+    fn long_computations_leave_room_for_the_requests_of_other_nodes() {
+        let (mut model, long) = (Model::new(), pool(6, 100));
+        (0..200).for_each(|_| drop(model.ask(&long, DEMOTION_MAX)));
+        let running = [100, 0].map(|requests| {
+            model.remote_requests = requests;
+            (0..400).fold(0, |_, _| model.slice([&long])[0])
+        });
+        assert_eq!(running, [1, 2 * PERMITS_OF_PROCESSOR]);
+    }
+
+    #[test]
     fn a_young_statement_gets_past_old_ones_and_a_permit_that_is_kept_expires() {
         let (mut model, pool) = (Model::new(), pool(5, 100));
         let old: Vec<_> = (0..6).map(|_| model.ask(&pool, DEMOTION_MAX)).collect();
         let (_, young) = model.ask(&pool, SLICE);
         model.state.leave(pool.id, old[0].0, model.now);
         assert!(is_granted(&young) && !is_granted(&old[4].1));
-        model.state.tick(model.now + EXPIRY);
+        model.state.tick(model.now + EXPIRY, 0);
         assert!(old.iter().all(|(_, grant)| is_granted(grant)));
     }
 }

@@ -79,6 +79,7 @@ impl Lexer<'_> {
     }
 
     fn next(&mut self) -> SqlResult<Token> {
+        crate::interrupt::poll();
         if let Some(token) = self.number()? {
             return Ok(token);
         }

@@ -75,7 +75,10 @@ impl TsVector {
     /// # Errors
     /// 54000 if they are too many.
     pub fn new(mut lexemes: Vec<Lexeme>) -> SqlResult<Self> {
-        lexemes.sort_by(|a, b| a.text.cmp(&b.text));
+        lexemes.sort_by(|a, b| {
+            crate::interrupt::poll();
+            a.text.cmp(&b.text)
+        });
         let mut merged: Vec<Lexeme> = Vec::with_capacity(lexemes.len());
         for lexeme in lexemes {
             match merged.last_mut().filter(|last| last.text == lexeme.text) {

@@ -15,6 +15,7 @@ impl TsVector {
         let mut reader = Lexemes::new(text, Within::Vector);
         let mut lexemes = Vec::new();
         while let Some(word) = reader.word()? {
+            crate::interrupt::poll();
             let places = reader.places()?;
             lexemes.push(Lexeme { text: word.into(), places });
         }
