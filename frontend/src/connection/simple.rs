@@ -65,7 +65,7 @@ impl Connection {
             self.finish_statement(tag);
             self.after_statement();
             if statements.len() > UNINTERRUPTED_MAX {
-                tokio::task::yield_now().await;
+                Box::pin(governor::yield_now()).await;
             }
             cancel.check()?;
         }

@@ -59,6 +59,15 @@ fn long_calls_take_turns_and_end_when_they_are_cancelled() {
 }
 
 #[test]
+fn routines_that_loop_wait_for_their_turns_outside_the_runtime() {
+    let process = Process::start();
+    let count = 4 * std::thread::available_parallelism().map_or(1, usize::from) + 4;
+    let mut sessions: Vec<Raw> = (0..count).map(|_| Raw::session(process.sql)).collect();
+    sessions.iter_mut().for_each(|session| send(session, "do 'begin loop perform random(); end loop; end'"));
+    await_waiters(&mut Raw::session(process.sql), "Processor", &format!(">= {}", count / 2));
+}
+
+#[test]
 fn the_running_statements_of_a_role_and_of_a_database_are_limited() {
     let process = Process::start();
     let mut admin = Raw::session(process.sql);

@@ -26,7 +26,7 @@ pub use cancellation::{Cancellation, CancellationGuard};
 pub use handover::{blocking, hand_over, keep_thread};
 pub use memory::{HeldMemory, MemoryQuota, allocated, check_memory};
 pub use meter::{Meter, WaitEvent, Waiting};
-pub use running::{checkpoint, current, fork, fork_blocking, idle, scope};
+pub use running::{checkpoint, current, fork, fork_blocking, idle, scope, yield_now};
 pub use scheduler::note_remote_request;
 pub use temp_files::TempFileSize;
 pub use watchdog::{RESERVE_WORKERS, Watchdog, start};

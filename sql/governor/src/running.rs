@@ -1,8 +1,8 @@
 //! The metered work that a thread is polling, and the checkpoints at which it gives way.
 //!
 //! # Invariants
-//! * A permit is held only within one poll, so work that waits for anything else has none.
-//! * A session waits for a permit only before a statement or at a checkpoint. Between two polls it may hold latches of a shard or
+//! * A permit is held only within one poll and while that is due, so work that waits for anything else has none.
+//! * A session waits for a permit only before a statement, at a checkpoint or in [`yield_now`]. Between two polls it may hold latches of a shard or
 //!   drive a request that others share, so it is always polled at once. Forked tasks only compute, and wait before any poll.
 
 use std::{
@@ -169,6 +169,20 @@ pub(crate) async fn take_turn(in_any_case: bool) {
     let mut ticket = in_any_case.then(|| scheduler::request(&meter)).flatten();
     let permit = poll_fn(|context| poll_permit(&meter, &mut ticket, context)).await;
     with(|running| running.permit = permit);
+}
+
+/// Lets other tasks run. Long work asks for its next permit first, so that only those who have one are in the runtime's queue.
+pub async fn yield_now() {
+    with(|running| {
+        running.charge_time(Instant::now());
+        running.permit = None;
+    });
+    let ticket = current().filter(|meter| meter.needs_permit()).and_then(|meter| scheduler::request(&meter));
+    tokio::task::yield_now().await;
+    if let Some(mut ticket) = ticket {
+        let permit = poll_fn(|context| ticket.poll(context.waker())).await;
+        with(|running| running.permit = Some(permit));
+    }
 }
 
 /// What this poll has done so far belongs to a statement that has ended.

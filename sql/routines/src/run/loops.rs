@@ -261,7 +261,7 @@ impl Run {
         if self.busy >= crate::run::PATIENCE {
             self.busy = 0;
             session.check_cancelled()?;
-            tokio::task::yield_now().await;
+            Box::pin(governor::yield_now()).await;
         }
         Ok(())
     }

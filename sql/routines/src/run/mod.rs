@@ -243,7 +243,7 @@ impl Run {
             if self.busy >= PATIENCE {
                 self.busy = 0;
                 session.check_cancelled()?;
-                tokio::task::yield_now().await;
+                Box::pin(governor::yield_now()).await;
             }
             self.running = Some((statement.line, statement.name()));
             session.move_caller(self.caller, self.running, sql_of(statement));

@@ -112,7 +112,7 @@ impl Session {
         for (at, row) in rows.iter().enumerate() {
             if at % PATIENCE == PATIENCE - 1 {
                 self.cancel.check()?;
-                tokio::task::yield_now().await;
+                Box::pin(governor::yield_now()).await;
             }
             let mut values = Vec::with_capacity(exprs.len());
             for expr in exprs {
