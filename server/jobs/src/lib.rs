@@ -31,6 +31,8 @@ use tokio::task::JoinSet;
 const LOOK_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a new job is left to the node that has made it: its client may mean a directory of that machine.
 const HEAD_START_MS: u64 = 5_000;
+/// A new leader of the meta group knows no node as live before its next heartbeat. For a few of those, every node keeps its jobs.
+const UNHEARD_MS_MAX: u64 = 4_000;
 /// Jobs that are shown after their end.
 const ENDED_MAX: usize = 100;
 
@@ -80,8 +82,8 @@ async fn startable(engine: &Engine, host: &task_host::Host) -> SqlResult<Vec<u64
     }
     let now_ms = client.timestamp().await?.millis();
     let nodes = if jobs.iter().any(is_under_way) { client.meta().cluster().nodes().await?.nodes } else { Vec::new() };
-    let heard =
-        nodes.into_iter().filter(|report| report.live && report.failure.is_empty()).filter_map(|report| report.node);
+    let there = nodes.into_iter().filter(|report| report.live || report.silent_ms < UNHEARD_MS_MAX);
+    let heard = there.filter(|report| report.failure.is_empty()).filter_map(|report| report.node);
     let live: Vec<u64> = heard.map(|node| Coordinator::new(NodeId(node.id), 0).node).collect();
     let is_free = |job: &Job| match job.attempt {
         _ if job.node == client.node() => true,
