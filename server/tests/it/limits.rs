@@ -6,7 +6,7 @@ use crate::{
     cluster::{Cluster, eventually},
     process::{Process, directory},
     protocol::server::{ask, done, state},
-    raw::{Answer, Raw, message, parse, startup, sync, text},
+    raw::{Answer, Raw, message, parse, startup, text},
 };
 
 /// Computes for days within one call.
@@ -125,7 +125,7 @@ fn the_sessions_of_a_role_share_its_memory() {
     done(&second.query(&cursor));
 
     let list = format!("select 1 in ({}0)", "random(), ".repeat(2000));
-    let prepare = |number: &u32| has_failed(&first.batch(&[&parse(&format!("s{number}"), &list, &[]), &sync()]));
+    let prepare = |number: &u32| has_failed(&first.batch(&[&parse(&format!("s{number}"), &list, &[])]));
     assert!((0..100).find(prepare).is_some_and(|prepared| prepared > 0));
     done(&first.query("deallocate all"));
     done(&first.query(&format!("prepare again as {list}")));
