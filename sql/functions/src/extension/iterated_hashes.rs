@@ -84,6 +84,14 @@ mod tests {
 
     use super::*;
 
+    /// The library takes no empty salt, but PostgreSQL does.
+    #[test]
+    fn the_salt_of_md5_may_be_empty() {
+        for setting in ["$1$", "$1$$", "$1$$x"] {
+            assert_eq!(md5_crypt("", setting).expect("a hash").as_deref(), Some("$1$$qRPK7m23GJusamGpoGLby/"));
+        }
+    }
+
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(24))]
 
@@ -92,7 +100,7 @@ mod tests {
         fn they_agree_with_a_library(
             password in "\\PC{0,80}",
             of_bcrypt in "\\$2[aby]\\$0[34]\\$[./0-9A-Za-z]{21,24}",
-            of_md5 in "\\$1\\$[./0-9A-Za-z]{0,10}(\\$x)?",
+            of_md5 in "\\$1\\$[./0-9A-Za-z]{1,10}(\\$x)?",
         ) {
             let text = |hash: crypt3_rs::Hash| hash.as_str().to_owned();
             prop_assert_eq!(bcrypt(&password, &of_bcrypt)?, crypt::bcrypt::hash_with(&*of_bcrypt, &password).ok().map(text));
