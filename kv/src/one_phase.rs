@@ -13,7 +13,7 @@ use proto::{
 use crate::{
     Attempts, Client, Error, Result, Route,
     client::{failure_of, unexpected},
-    retry::Stale,
+    retry::{Fate, Stale},
 };
 
 /// A one-phase commit and what its attempts have met.
@@ -55,7 +55,7 @@ impl<'a> OnePhase<'a> {
                 }
                 Attempt::Lost(reason) => {
                     self.commit.retried = true;
-                    Stale { reason, map_is_old: false, is_open: true }
+                    Stale { reason, map_is_old: false, fate: Fate::Unknown }
                 }
             };
             let reason = lost.reason.clone();

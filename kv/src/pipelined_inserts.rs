@@ -24,6 +24,7 @@ use crate::{
     in_flight::{Answer, InFlight},
     intents::{IntentRequest, IntentSender, REQUESTS_MAX},
     order::sort_by_key,
+    retry::Fate,
 };
 
 /// A key that is written for the first time.
@@ -131,7 +132,7 @@ async fn carry_out(sender: IntentSender, requests: Vec<IntentRequest>) -> Result
             Ok(Routed::Done(_)) => true,
             Ok(Routed::Stale(reason)) => {
                 whole = false;
-                reason.is_open
+                reason.fate == Fate::Unknown
             }
             Err(Error::LockNotAvailable { .. }) => {
                 whole = false;

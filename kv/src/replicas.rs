@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use crate::{
     Attempts, Client, Error, Result, Route,
     client::{Routed, failure_of, unexpected},
-    retry::Stale,
+    retry::{Fate, Stale},
 };
 
 /// Entries that a learner may lack when it becomes a voter: it gets them while the change is agreed on.
@@ -131,7 +131,7 @@ impl Client {
                     Stale {
                         reason: format!("{shard} has no leader at {}", route.node),
                         map_is_old: false,
-                        is_open: false,
+                        fate: Fate::Refused,
                     }
                 }
                 Routed::Done(_) => return Err(unexpected("Describe")),

@@ -33,6 +33,7 @@ use crate::{
     parallel_commit::Staged,
     reads::{group_by_route, point_span},
     resolver::{Resolver, Urgency},
+    retry::Fate,
 };
 
 /// Timestamps tried for a commit that readers keep passing by.
@@ -286,7 +287,7 @@ impl TwoPhase {
                     Routed::Done(_) => return Err(unexpected("Prepare")),
                     Routed::Stale(reason) => {
                         left.extend(positions);
-                        is_repeated |= reason.is_open;
+                        is_repeated |= reason.fate == Fate::Unknown;
                         stale = Some(reason);
                     }
                 }

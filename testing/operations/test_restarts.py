@@ -1,6 +1,7 @@
 """Restarts that clients do not notice, and what a node that was away has to fetch. bench/restart times the same."""
 
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from restarts import (
@@ -22,6 +23,14 @@ def truncate_logs(nodes: list[Node]) -> None:
     for node in nodes:
         node.stop()
         start_until_ready(node)
+
+
+def move_lead(gateway: Node, table: str) -> None:
+    leader = f"SELECT leader FROM sharddb.shards WHERE shard_id = sharddb_shard_of('{table}', 1)"
+    before = gateway.value(leader)
+    assert gateway.run("node", "drain", str(before)).returncode == 0
+    eventually("another node leads", lambda: gateway.value(leader) not in (before, None))
+    assert gateway.run("node", "activate", str(before)).returncode == 0
 
 
 def test_no_transaction_fails_while_the_nodes_restart_in_turn() -> None:
@@ -78,3 +87,19 @@ def test_a_node_that_was_dead_is_not_ready_before_its_snapshots_which_survive_it
         assert nodes[2].metric("raft_snapshots_total") > 0
         assert sum(node.log.read_text().count("sending a snapshot") for node in nodes[:2]) == sent
         await_equal_replicas(nodes[2])
+
+
+@pytest.mark.slow
+def test_a_wait_for_a_lock_outlasts_several_leaders() -> None:
+    with cluster(3) as nodes, ThreadPoolExecutor() as threads:
+        gateway = nodes[0]
+        gateway.sql("CREATE TABLE t (k int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0)")
+        with gateway.connect() as holder:
+            holder.execute("BEGIN; UPDATE t SET n = 1")
+            waiter = threads.submit(gateway.value, "UPDATE t SET n = n + 1 WHERE k = 1 RETURNING n")
+            # The second pause is longer than a request is routed anew.
+            for pause in (1, 11):
+                time.sleep(pause)
+                move_lead(gateway, "t")
+            holder.execute("COMMIT")
+        assert waiter.result() == 2

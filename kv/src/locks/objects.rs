@@ -267,7 +267,7 @@ impl Client {
         mut request: kv::LockObjects,
         mut note: impl FnMut(NodeId) -> u64,
     ) -> Result<Vec<Option<u64>>> {
-        let (locks, mut attempts) = (std::mem::take(&mut request.locks), Attempts::default());
+        let (locks, mut attempts) = (std::mem::take(&mut request.locks), Attempts::of_lock_wait());
         let (mut left, mut tenures) = (&locks[..], Vec::with_capacity(locks.len()));
         while let Some(first) = left.first() {
             let route = self.ranges().route(&first.key).clone();

@@ -70,7 +70,7 @@ pub(crate) async fn request(txn: &mut Txn, batches: &mut [LockBatch<'_>]) -> Res
         InFlight::settle(txn).await?;
     }
     let may_wait = batches.iter().any(|batch| batch.lock.wait == WaitPolicy::Block);
-    let mut attempts = Attempts::default();
+    let mut attempts = Attempts::of_lock_wait();
     loop {
         let (parts, mut stale) = (parts_of(txn, batches), None);
         if may_wait || parts.len() < 2 {

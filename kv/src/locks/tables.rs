@@ -138,7 +138,7 @@ impl Txn {
         if lock.wait != WaitPolicy::Block {
             self.client.inner.releasing.wait(None).await;
         }
-        let (mut left, mut attempts) = (spans.to_vec(), Attempts::default());
+        let (mut left, mut attempts) = (spans.to_vec(), Attempts::of_lock_wait());
         while !left.is_empty() {
             let parts: Vec<(Route, kv::Span)> =
                 left.drain(..).flat_map(|span| self.client.ranges().routes(&span)).collect();
