@@ -445,7 +445,7 @@ impl Node {
     pub fn users(&self) -> BTreeMap<u64, u64> {
         let user = |replica: &Arc<Replica>| {
             // Requests within a process name no sender.
-            let user = match replica.usage.take()? {
+            let user = match replica.usage.take(|| replica.shared.locks.waiters_in(&replica.shared.span()))? {
                 0 => self.inner.environment.raft.node(),
                 other => other,
             };

@@ -41,9 +41,13 @@ impl Usage {
     }
 
     /// The sender that used the shard most since the last call, if one did by far.
-    pub(crate) fn take(&self) -> Option<u64> {
+    ///
+    /// Requests that are `waiting` for locks count against it. They may be the other nodes', which have no turn to send more, and a
+    /// new leader would make all of them come again.
+    pub(crate) fn take(&self, waiting: impl FnOnce() -> usize) -> Option<u64> {
         let Vote { node, lead, requests } = Vote::decode(self.0.swap(0, Ordering::Relaxed));
-        (lead >= LEAD_MIN.max(requests / LEAD_PART)).then_some(node)
+        let margin = lead.checked_sub(LEAD_MIN.max(requests / LEAD_PART))?;
+        (usize::from(margin) >= waiting()).then_some(node)
     }
 }
 
@@ -57,9 +61,19 @@ mod tests {
         for turn in 0..most {
             by.iter().filter(|(_, count)| turn < *count).for_each(|(node, _)| usage.note(*node));
         }
-        let user = usage.take();
-        assert_eq!(usage.take(), None, "it begins anew");
+        let user = usage.take(|| 0);
+        assert_eq!(usage.take(|| 0), None, "it begins anew");
         user
+    }
+
+    #[test]
+    fn a_node_whose_turn_it_is_in_a_long_queue_is_no_user() {
+        let users = [100, 4000].map(|waiting| {
+            let usage = Usage::default();
+            (0..2000).for_each(|_| usage.note(2));
+            usage.take(|| waiting)
+        });
+        assert_eq!(users, [Some(2), None]);
     }
 
     #[test]

@@ -326,6 +326,11 @@ impl LockTable {
         entry.is_some_and(|entry| entry.holders.iter().any(|holder| holder.conflicts(txn, wanted.table_mode().into())))
     }
 
+    /// How many requests wait for keys of a span.
+    pub(crate) fn waiters_in(&self, span: &Span) -> usize {
+        self.state.lock().waiting.values().filter(|place| span.contains(&place.key)).count()
+    }
+
     /// Keys locked and requests waiting.
     pub(crate) fn counts(&self) -> (usize, usize) {
         let state = self.state.lock();
