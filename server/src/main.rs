@@ -192,6 +192,7 @@ fn start(flags: Flags) -> Result<(), Failure> {
     governor::resident::set_limit(governor::resident::Limit {
         bytes: config.resident_bytes,
         release: allocator::release,
+        trim_thread: allocator::trim_thread,
         set_pressure: allocator::set_memory_pressure,
     });
     let watchdog = governor::start(workers.handle().clone(), config.processors)?;

@@ -22,7 +22,7 @@ use std::{
 use governor::heap;
 use mimalloc::MiMalloc;
 
-pub use crate::pressure::{release, set_memory_pressure};
+pub use crate::pressure::{release, set_memory_pressure, trim_thread};
 use crate::{size_class::SizeClass, thread_cache::ThreadCache};
 
 thread_local! {

@@ -8,6 +8,8 @@ use std::{
     sync::OnceLock,
 };
 
+use crate::{CACHE, thread_cache::ThreadCache};
+
 /// `mi_option_purge_delay`, which the bindings lack.
 const PURGE_DELAY: c_int = 15;
 
@@ -20,6 +22,12 @@ unsafe extern "C" {
 /// Returns freed memory to the system now.
 pub fn release() {
     mi_collect(true);
+}
+
+/// Gives up the freed blocks and the empty pages that this thread keeps.
+pub fn trim_thread() {
+    let _has_ended = CACHE.try_with(ThreadCache::clear);
+    mi_collect(false);
 }
 
 /// While it is set, memory is returned as soon as it is freed, and new pages are small. Afterwards the process's own choices hold again.

@@ -52,18 +52,23 @@ impl ThreadCache {
         count.set(grown);
         true
     }
-}
 
-impl Drop for ThreadCache {
-    /// The thread ends.
-    fn drop(&mut self) {
-        governor::heap::report();
+    /// Gives all blocks back to mimalloc.
+    pub(crate) fn clear(&self) {
         for class in SizeClass::all() {
             while let Some(block) = self.pop(class) {
                 // SAFETY: `push` was promised that.
                 unsafe { MiMalloc.dealloc(block.as_ptr(), class.layout()) };
             }
         }
+    }
+}
+
+impl Drop for ThreadCache {
+    /// The thread ends.
+    fn drop(&mut self) {
+        governor::heap::report();
+        self.clear();
     }
 }
 

@@ -6,6 +6,7 @@
 
 use std::{
     cell::Cell,
+    sync::atomic::{AtomicUsize, Ordering},
     time::{Duration, Instant},
 };
 
@@ -17,12 +18,18 @@ use crate::scheduler;
 /// What a function may compute before that: several times what a short statement needs.
 const SHORT: Duration = Duration::from_millis(20);
 
-/// The same while several roles are busy, whose statements by key would each wait that long several times.
+/// The same while several roles are busy, whose statements by key would each wait that long several times. Also while many
+/// computations wait: a worker that always has a next task looks at its sockets only after some sixty of them.
 const SHORT_IF_CONTENDED: Duration = Duration::from_millis(1);
 
 /// What another thread needs to begin where there is processor time to be had. If it has not, the tasks stay, and it is tried
 /// again once the function has taken twice as long.
 const TAKEOVER: Duration = Duration::from_micros(200);
+
+/// Threads that may be in that pause at once before a poll. On a busy machine it lasts much longer, and each session would get a thread.
+const PAUSING_MAX: usize = 8;
+
+static PAUSING: AtomicUsize = AtomicUsize::new(0);
 
 /// What this thread computes.
 #[derive(Clone, Copy)]
@@ -56,6 +63,20 @@ pub(crate) fn keep_thread_at(now: Instant) {
 /// Has another thread take over what waits for this one.
 pub fn hand_over() {
     blocking(|| std::thread::sleep(TAKEOVER));
+}
+
+/// The same, and then does work. Without the pause, work that is short would take its tasks back and start yet another thread the
+/// next time, faster than those get to run.
+pub(crate) fn handed_over<T>(work: impl FnOnce() -> T) -> T {
+    while PAUSING.load(Ordering::Relaxed) >= PAUSING_MAX {
+        std::thread::sleep(TAKEOVER);
+    }
+    blocking(|| {
+        PAUSING.fetch_add(1, Ordering::Relaxed);
+        std::thread::sleep(TAKEOVER);
+        PAUSING.fetch_sub(1, Ordering::Relaxed);
+        work()
+    })
 }
 
 /// Does work while another thread takes over the tasks of this one, if the process has others.

@@ -7,7 +7,11 @@ use std::sync::{Arc, atomic::Ordering};
 
 use sql_error::{SqlError, SqlResult, SqlState};
 
-use crate::{Meter, current, heap, pool::Membership, resident, running};
+use crate::{
+    Meter, current, heap,
+    pool::{Membership, Pool},
+    resident, running,
+};
 
 /// Work may have so many times what is left, which is four fifths of what the others leave.
 const TIMES_WHAT_IS_LEFT: usize = 4;
@@ -41,6 +45,15 @@ fn check_node(own: usize, more: usize) -> SqlResult<()> {
     }
     let detail = format!("The session needs {} MB, and the node has {} MB left.", megabytes(needed), megabytes(left));
     Err(out_of_memory(detail, "The server's --memory sets the memory of a node."))
+}
+
+/// Fails if one more thread may not wait at a checkpoint. What threads keep in the allocator is no part of the heap.
+pub(crate) fn check_thread(pool: &Pool) -> SqlResult<()> {
+    if pool.is_crowded() && resident::is_exhausted() {
+        let detail = "The node has no memory left for so many long statements of one role.".to_owned();
+        return Err(out_of_memory(detail, "With sharddb.max_running_statements they wait instead."));
+    }
+    Ok(())
 }
 
 fn positive(bytes: isize) -> usize {

@@ -6,7 +6,7 @@ use std::{
     collections::BTreeMap,
     sync::{
         Arc, Weak,
-        atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering},
+        atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicUsize, Ordering},
     },
 };
 
@@ -19,6 +19,9 @@ use crate::{Meter, WaitEvent};
 /// The weight of a role for which none is set.
 const DEFAULT_WEIGHT: u32 = 100;
 
+/// Computations of a pool that wait with a thread each, from which on it is [crowded](Pool::is_crowded).
+const BLOCKED_THREADS_MAX: u32 = 16;
+
 /// The OIDs of a role and of a database; 0 stands for all.
 pub(crate) type PoolId = (u32, u32);
 
@@ -28,10 +31,12 @@ static POOLS: Mutex<BTreeMap<PoolId, Weak<Pool>>> = Mutex::new(BTreeMap::new());
 pub(crate) struct Pool {
     pub(crate) id: PoolId,
     pub(crate) weight: AtomicU32,
-    /// Nanoseconds of work that the scheduler has not yet taken from its balance.
-    pub(crate) unbilled: AtomicU64,
-    /// It has used more than its share, so even its short statements wait for their turn.
+    /// Nanoseconds of work that the scheduler has not yet taken from its balance; negative after a refund.
+    pub(crate) unbilled: AtomicI64,
+    /// It has used more than its share.
     pub(crate) is_throttled: AtomicBool,
+    /// Its computations that wait for a permit at a checkpoint.
+    blocked_threads: AtomicU32,
     /// Bytes that operators, cursors and prepared statements have counted.
     pub(crate) memory: AtomicUsize,
     /// Those that run under a limit.
@@ -57,6 +62,23 @@ impl Pool {
         POOLS.lock().values().filter_map(Weak::upgrade).collect()
     }
 
+    /// Each waiting thread keeps some megabytes in the allocator, so further work should wait before it begins, where it needs none.
+    pub(crate) fn is_crowded(&self) -> bool {
+        self.blocked_threads.load(Ordering::Relaxed) >= BLOCKED_THREADS_MAX
+    }
+
+    /// Whether even its short statements wait for their turn.
+    #[inline]
+    pub(crate) fn takes_turns(&self) -> bool {
+        self.is_throttled.load(Ordering::Relaxed) || self.is_crowded()
+    }
+
+    /// Counts a thread as waiting at a checkpoint.
+    pub(crate) fn block_thread(self: &Arc<Self>) -> BlockedThread {
+        self.blocked_threads.fetch_add(1, Ordering::Relaxed);
+        BlockedThread(Arc::clone(self))
+    }
+
     /// Counts a statement as running, whatever the limit.
     pub(crate) fn force_slot(self: &Arc<Self>) -> StatementSlot {
         self.statements.fetch_add(1, Ordering::Relaxed);
@@ -71,6 +93,14 @@ impl Pool {
             self.left.notified().await;
         }
         self.force_slot()
+    }
+}
+
+pub(crate) struct BlockedThread(Arc<Pool>);
+
+impl Drop for BlockedThread {
+    fn drop(&mut self) {
+        self.0.blocked_threads.fetch_sub(1, Ordering::Relaxed);
     }
 }
 

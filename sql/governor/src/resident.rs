@@ -4,9 +4,10 @@
 //! process nears its limit, and large work goes by the kernel's count, too.
 
 use std::{
+    cell::Cell,
     sync::{
         OnceLock,
-        atomic::{AtomicUsize, Ordering},
+        atomic::{AtomicBool, AtomicUsize, Ordering},
     },
     time::{Duration, Instant},
 };
@@ -22,12 +23,16 @@ const THREAD_BYTES: usize = 10 << 20;
 const LOOK_INTERVAL: Duration = Duration::from_millis(20);
 /// Pressure lasts so long after memory was last short, since it is what keeps it from being short again.
 const PRESSURE_TIME: Duration = Duration::from_secs(30);
+/// How often a thread returns what it keeps, under pressure.
+const TRIM_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The resident memory that the process should stay within, and how its allocator helps with that.
 pub struct Limit {
     pub bytes: usize,
     /// Returns freed memory to the system now.
     pub release: fn(),
+    /// Gives up the freed memory that the calling thread keeps.
+    pub trim_thread: fn(),
     /// Trades speed for memory, or no longer.
     pub set_pressure: fn(bool),
 }
@@ -36,6 +41,31 @@ static LIMIT: OnceLock<Limit> = OnceLock::new();
 /// At the last sample: the heap, and the resident bytes beyond it.
 static HEAP_BYTES: AtomicUsize = AtomicUsize::new(0);
 static OTHER_BYTES: AtomicUsize = AtomicUsize::new(0);
+/// At the last look.
+static HAS_PRESSURE: AtomicBool = AtomicBool::new(false);
+static IS_EXHAUSTED: AtomicBool = AtomicBool::new(false);
+
+thread_local! {
+    static TRIMMED: Cell<Option<Instant>> = const { Cell::new(None) };
+}
+
+/// Whether the process is beyond its limit.
+pub(crate) fn is_exhausted() -> bool {
+    IS_EXHAUSTED.load(Ordering::Relaxed)
+}
+
+/// Called after each poll. Idle threads take turns at blocking work, so those of a burst can live long, and only a thread itself can
+/// give up what it keeps.
+#[inline]
+pub(crate) fn trim_thread(now: Instant) {
+    if HAS_PRESSURE.load(Ordering::Relaxed)
+        && TRIMMED.get().is_none_or(|trimmed| now - trimmed >= TRIM_INTERVAL)
+        && let Some(limit) = LIMIT.get()
+    {
+        TRIMMED.set(Some(now));
+        (limit.trim_thread)();
+    }
+}
 
 /// The first one counts.
 pub fn set_limit(limit: Limit) {
@@ -58,11 +88,14 @@ impl PressureMonitor {
             return;
         }
         self.looked = Some(now);
-        let is_short = Status::read().is_some_and(|status| {
+        let status = Status::read();
+        IS_EXHAUSTED.store(status.as_ref().is_some_and(|status| status.bytes > limit.bytes), Ordering::Relaxed);
+        let is_short = status.is_some_and(|status| {
             status.bytes > limit.bytes / 4 * 3 || status.threads * THREAD_BYTES > limit.bytes / 2
         });
         let short = if is_short { Some(now) } else { self.short.filter(|short| now - *short < PRESSURE_TIME) };
         if std::mem::replace(&mut self.short, short).is_some() != short.is_some() {
+            HAS_PRESSURE.store(short.is_some(), Ordering::Relaxed);
             (limit.set_pressure)(short.is_some());
         }
     }

@@ -2,8 +2,8 @@
 //!
 //! # Invariants
 //! * A permit is held only within one poll and while that is due, so work that waits for anything else has none.
-//! * A session waits for a permit only before a statement, at a checkpoint or in [`yield_now`]. Between two polls it may hold latches of a shard or
-//!   drive a request that others share, so it is always polled at once. Forked tasks only compute, and wait before any poll.
+//! * A session waits for a permit only before a statement, at a checkpoint, in [`yield_now`] or in [`before_computing`]. Between two polls it
+//!   may hold latches of a shard or drive a request that others share, so it is always polled at once. Forked tasks only compute, and wait before any poll.
 
 use std::{
     cell::RefCell,
@@ -17,7 +17,7 @@ use std::{
 use sql_error::SqlResult;
 
 use crate::{
-    Cancellation, Meter, blocking, handover, heap, memory,
+    Cancellation, Meter, blocking, handover, heap, memory, progress, resident,
     scheduler::{self, Permit, Ticket},
     watchdog,
 };
@@ -57,6 +57,7 @@ impl Running {
 
     /// Gives up a permit whose slice is over, and asks for one if it needs one.
     fn ticket(&mut self, now: Instant) -> Option<Ticket> {
+        progress::note(true);
         if now.saturating_duration_since(self.charged) > UNCHARGED_MAX {
             self.charge_time(now);
         }
@@ -70,18 +71,27 @@ struct Before(Option<Running>);
 
 impl Drop for Before {
     fn drop(&mut self) {
+        progress::note(self.0.is_some());
         if let Some(mut running) = RUNNING.replace(self.0.take()) {
-            running.charge_time(Instant::now());
+            let now = Instant::now();
+            running.charge_time(now);
             running.charge_heap();
+            resident::trim_thread(now);
         }
     }
 }
 
 fn metered<T>(meter: &Arc<Meter>, permit: Option<Permit>, work: impl FnOnce() -> T) -> T {
+    let work = || counted(meter, permit, work);
+    if watchdog::is_stalled() { handover::handed_over(work) } else { work() }
+}
+
+fn counted<T>(meter: &Arc<Meter>, permit: Option<Permit>, work: impl FnOnce() -> T) -> T {
     let (meter, charged, heap) = (Arc::clone(meter), Instant::now(), heap::of_thread());
     let _before =
         Before(RUNNING.replace(Some(Running { meter, charged, heap_at_start: heap, heap_charged: heap, permit })));
-    if watchdog::is_stalled() { blocking(work) } else { work() }
+    progress::note(true);
+    work()
 }
 
 /// Runs a connection under its session's meter.
@@ -171,6 +181,13 @@ pub(crate) async fn take_turn(in_any_case: bool) {
     with(|running| running.permit = permit);
 }
 
+/// To be awaited when rows have arrived. Work that needs a permit waits for it here, and not with a thread at its next checkpoint.
+pub async fn before_computing() {
+    if with(|running| running.permit.is_none() && running.meter.needs_permit()) == Some(true) {
+        Box::pin(take_turn(false)).await;
+    }
+}
+
 /// Lets other tasks run. Long work asks for its next permit first, so that only those who have one are in the runtime's queue.
 pub async fn yield_now() {
     with(|running| {
@@ -214,7 +231,12 @@ pub fn checkpoint(ended: impl Fn() -> SqlResult<()>) -> SqlResult<()> {
     let Some(mut ticket) = with(|running| running.ticket(now)).flatten() else { return Ok(()) };
     let permit = match ticket.try_take() {
         Some(permit) => permit,
-        None => idle(|| blocking(|| ticket.wait(ended)))?,
+        None => {
+            let pool = Arc::clone(ticket.pool());
+            memory::check_thread(&pool)?;
+            let _blocked = pool.block_thread();
+            idle(|| blocking(|| ticket.wait(ended)))?
+        }
     };
     with(|running| running.permit = Some(permit));
     Ok(())
@@ -226,7 +248,8 @@ pub fn idle<T>(wait: impl FnOnce() -> T) -> T {
         running.charge_time(Instant::now());
         running.permit = None;
     });
+    progress::note(false);
     let outcome = wait();
-    with(|running| running.charged = Instant::now());
+    progress::note(with(|running| running.charged = Instant::now()).is_some());
     outcome
 }

@@ -2,19 +2,21 @@
 //!
 //! A computation that comes to no checkpoint keeps its worker. So the runtime has one worker more than processors, which a task
 //! keeps blocked: it is in reserve, and costs nothing. A thread outside the runtime spawns an empty task now and then. If that is
-//! not run in time and few statements have been polled meanwhile, the runtime counts as stalled, and the reserve is released.
+//! not run in time and few statements have been polled meanwhile, and one is [stuck](crate::progress), the runtime counts
+//! as stalled, and the reserve is released.
 //!
-//! If it is merely late, the runtime is overloaded: its queue has thousands of sessions, and heartbeats wait behind them. Then new
+//! If it is merely late, the runtime is overloaded: its queue has thousands of sessions, and heartbeats wait behind them. Then
 //! statements wait for a turn in the scheduler instead, until that has no backlog.
 //!
 //! # Invariant
 //! While the runtime counts as stalled, each poll of a statement first hands its worker to another thread. It ceases to count so
-//! only when the reserve is blocked again and the other workers answer. So no statement ever has the last worker.
+//! only when no poll is stuck, or when the reserve is blocked again and the other workers answer. So a statement has the last worker
+//! only if it begins while the reserve is released and before any is known to be stuck, and only until the first of them ends its step.
 
 use std::{
     io,
     sync::{
-        Arc,
+        Arc, OnceLock,
         atomic::{AtomicBool, AtomicU32, Ordering},
         mpsc,
     },
@@ -22,10 +24,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use tokio::runtime::Handle;
+use tokio::runtime::{Handle, RuntimeMetrics};
 use types::interrupt;
 
-use crate::{resident::PressureMonitor, scheduler};
+use crate::{progress, resident::PressureMonitor, scheduler};
 
 /// Workers that the runtime must have beyond those that it is to use.
 pub const RESERVE_WORKERS: usize = 1;
@@ -38,11 +40,16 @@ const PROBE_TIME: Duration = Duration::from_millis(10);
 const STALL_TIME: Duration = Duration::from_millis(80);
 /// With fewer in that time the workers are stuck, or as good as that.
 const POLLS_MIN: u32 = 40;
+/// After this the reserve is released although no poll is stuck, since work without a meter may have the workers. A ping may take longer.
+const UNEXPLAINED_TIME: Duration = Duration::from_millis(400);
 /// Waiters for a turn that would overload the runtime again if they were let in at once.
 const BACKLOG_MIN: usize = 64;
+/// Tasks in the runtime's shared queue that tell of a burst before a probe does. A worker's own queue overflows by so many.
+const QUEUED_TASKS_MAX: usize = 128;
 /// How long the reserve works before it is tried whether the others are back.
 const RELEASE_TIME: Duration = Duration::from_secs(1);
 
+static METRICS: OnceLock<RuntimeMetrics> = OnceLock::new();
 static IS_STALLED: AtomicBool = AtomicBool::new(false);
 static IS_OVERLOADED: AtomicBool = AtomicBool::new(false);
 /// Polls of sessions that have begun while the runtime was overloaded.
@@ -54,8 +61,16 @@ pub(crate) fn is_stalled() -> bool {
 }
 
 #[inline]
-pub(crate) fn is_overloaded() -> bool {
+fn is_overloaded() -> bool {
     IS_OVERLOADED.load(Ordering::Relaxed)
+}
+
+/// Whether the runtime is overloaded, which a burst makes it at once.
+pub(crate) fn finds_overload() -> bool {
+    if !is_overloaded() && METRICS.get().is_some_and(|metrics| metrics.global_queue_depth() >= QUEUED_TASKS_MAX) {
+        IS_OVERLOADED.store(true, Ordering::Relaxed);
+    }
+    is_overloaded()
 }
 
 #[inline]
@@ -73,16 +88,17 @@ pub struct Watchdog {
 
 /// Starts to govern a runtime that has [`RESERVE_WORKERS`] more workers than `processors`.
 pub fn start(workers: Handle, processors: usize) -> io::Result<Watchdog> {
+    METRICS.get_or_init(|| workers.metrics());
     let stops = Arc::new(AtomicBool::new(false));
     let stopped = Arc::clone(&stops);
     let thread = thread::Builder::new().name("sharddb-governor".to_owned()).spawn(move || {
-        let mut guard = WorkerGuard { reserve: Reserve::block(&workers), probe: None, workers };
+        let mut guard = WorkerGuard::new(workers);
         let mut pressure = PressureMonitor::default();
         while !stopped.load(Ordering::Relaxed) {
             interrupt::check_soon();
             guard.look(Instant::now());
             pressure.look(Instant::now());
-            thread::park_timeout(if scheduler::tick() || is_overloaded() {
+            thread::park_timeout(if scheduler::tick() || is_overloaded() || is_stalled() {
                 scheduler::SLICE
             } else {
                 DORMANT_INTERVAL
@@ -166,21 +182,34 @@ struct WorkerGuard {
     workers: Handle,
     reserve: Reserve,
     probe: Option<Probe>,
+    /// When a poll was last found stuck.
+    stuck: Option<Instant>,
 }
 
 impl WorkerGuard {
+    fn new(workers: Handle) -> Self {
+        Self { reserve: Reserve::block(&workers), probe: None, stuck: None, workers }
+    }
+
     fn look(&mut self, now: Instant) {
+        let is_released = matches!(self.reserve, Reserve::Released { .. });
+        if (is_overloaded() || is_released || is_stalled()) && progress::is_any_stuck(now) {
+            self.stuck = Some(now);
+        }
+        let is_stuck = self.stuck.is_some_and(|stuck| now - stuck < STALL_TIME);
         match &mut self.probe {
             Some(probe) if !probe.task.is_finished() => {
-                if probe.finds_stall(now) {
-                    IS_STALLED.store(true, Ordering::SeqCst);
+                let releases = probe.finds_stall(now) && (is_stuck || now - probe.spawned > UNEXPLAINED_TIME);
+                // Before the reserve can take a statement.
+                IS_STALLED.store(is_stuck && (releases || is_released || is_stalled()), Ordering::SeqCst);
+                if releases {
                     probe.excludes_reserve = false;
                     self.reserve = Reserve::Released { since: now };
                 }
                 return;
             }
-            Some(probe) if probe.excludes_reserve && is_stalled() => IS_STALLED.store(false, Ordering::SeqCst),
-            _ => {}
+            Some(probe) if probe.excludes_reserve => IS_STALLED.store(false, Ordering::SeqCst),
+            _ => IS_STALLED.store(is_stuck && (is_released || is_stalled()), Ordering::SeqCst),
         }
         let was_late = self.probe.as_ref().is_some_and(|probe| probe.was_late.load(Ordering::Relaxed));
         let is_overloaded = was_late || (is_overloaded() && scheduler::backlog() >= BACKLOG_MIN);
@@ -204,7 +233,7 @@ mod tests {
         let mut builder = tokio::runtime::Builder::new_multi_thread();
         let runtime = builder.worker_threads(2 + RESERVE_WORKERS).build().expect("a runtime");
         let workers = runtime.handle().clone();
-        let mut guard = WorkerGuard { reserve: Reserve::block(&workers), probe: None, workers };
+        let mut guard = WorkerGuard::new(workers);
         while !guard.reserve.has_worker() {
             thread::yield_now();
         }
@@ -231,6 +260,10 @@ mod tests {
         assert!(is_stalled());
         ends.store(true, Ordering::SeqCst);
         look_until(&|| !is_stalled());
-        assert!(guard.reserve.has_worker());
+        while !guard.reserve.has_worker() {
+            guard.look(Instant::now());
+            thread::sleep(scheduler::SLICE);
+        }
+        assert!(!is_stalled());
     }
 }

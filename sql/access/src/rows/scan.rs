@@ -143,6 +143,7 @@ impl TableScanner {
             }
             self.pending = rows;
         }
+        governor::before_computing().await;
         let mut rows = take_batch(&mut self.pending, &self.wanted);
         expand(&txn.reader_beside(&self.scanner), &mut rows, &self.wanted).await?;
         self.last = rows.last().map(|(key, _)| key.clone()).or(self.last.take());

@@ -1,6 +1,6 @@
-//! Hands out turns on the processors to long computations, fairly among pools.
+//! Who gets the next permit.
 //!
-//! A computation needs a [`Permit`], which is good for one slice. Few are out at once, so that the system's scheduler has few
+//! A computation needs a [permit](super::Permit), which is good for one slice. Few are out at once, so that the system's scheduler has few
 //! threads to set against the workers. Each pool has a token bucket that fills at the rate of its [share](crate::shares), and
 //! that all its work empties, also short statements, which need no permit while the bucket is not empty.
 //!
@@ -9,39 +9,38 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{
-        Arc, OnceLock,
-        atomic::{AtomicBool, AtomicU32, Ordering},
-    },
-    task::{Poll, Waker},
-    thread::Thread,
+    sync::{Arc, atomic::Ordering},
+    task::Waker,
     time::{Duration, Instant},
 };
 
 use parking_lot::{Condvar, Mutex};
-use sql_error::SqlResult;
 
+use super::SLICE;
 use crate::{
-    Meter, WaitEvent, Waiting,
     meter::SHORT,
     pool::{Pool, PoolId},
     shares::{Claim, Shares},
 };
 
-/// How long a permit is good: a change of threads costs about a hundredth of this.
-pub(crate) const SLICE: Duration = Duration::from_millis(5);
 /// After this a permit no longer counts. Its holder may be blocked by somebody who waits for one.
 const EXPIRY: Duration = Duration::from_millis(250);
 /// More than one, since some holders wait for the disk.
 const PERMITS_OF_PROCESSOR: usize = 2;
-/// How often a blocked thread looks whether its statement has ended.
-const CANCEL_INTERVAL: Duration = Duration::from_millis(100);
 /// A waiter ranks behind those who come later by the time that it has computed, up to this. So short statements get past long ones.
 const DEMOTION_MAX: Duration = Duration::from_secs(1);
+/// Until it has computed so long, a statement keeps the rank of its first request. Were it to go to the back after each slice, all
+/// statements of a pool would be under way at once, each with its memory and its thread.
+const SENIORITY: Duration = SLICE.saturating_mul(5);
+/// Waiters for each processor from which on long computations leave room for the machine's other threads. One query has fewer.
+const CROWD_OF_PROCESSOR: usize = 8;
 
 /// A pool that does not wait is taken to need so many times what it uses. Its statements also cause work that no meter sees, in
 /// Raft and the kernel, and they use less than they would while others are in their way. It is multiplied by how much the pool outweighs those.
 const HEADROOM: f64 = 5.0;
+/// The part of the processors that a pool is taken to need at least, while it has done anything of late. One that is starved uses too
+/// little to show what it needs.
+const DEMAND_MIN: f64 = 0.125;
 /// What a request of another node counts as. It names no role and never waits, so long computations leave room for all of them.
 const REMOTE_REQUEST_SECONDS: f64 = 50e-6;
 /// Seconds over which use is averaged.
@@ -54,17 +53,15 @@ const NEARLY_ALL: f64 = 0.95;
 const BURST_SECONDS: f64 = 0.05;
 const DEBT_SECONDS: f64 = 0.2;
 
-static SCHEDULER: OnceLock<Scheduler> = OnceLock::new();
-static IS_CONTENDED: AtomicBool = AtomicBool::new(false);
-static REMOTE_REQUESTS: AtomicU32 = AtomicU32::new(0);
-
-struct Scheduler {
-    state: Mutex<State>,
-    /// The thread that calls [`tick`].
-    ticker: Thread,
+/// What has been seen of the processors' other users since the last tick.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Observed {
+    pub(super) remote_requests: u32,
+    /// See [`RunQueue::idle_processors`].
+    pub(super) idle_processors: Option<f64>,
 }
 
-struct State {
+pub(super) struct State {
     processors: usize,
     accounts: BTreeMap<PoolId, Account>,
     /// Tickets so far.
@@ -72,21 +69,12 @@ struct State {
     ticked: Instant,
     /// The average use by requests of other nodes, in processors.
     remote_rate: f64,
+    /// The average of the machine's processors that other threads leave to long computations, up to those of the node.
+    left_by_others: f64,
     /// The next tick is far off.
-    is_dormant: bool,
+    pub(super) is_dormant: bool,
     /// Tasks that have got a permit and do not know it yet.
-    granted: Vec<Waker>,
-}
-
-impl Scheduler {
-    /// Tasks are woken outside the lock: a runtime that is stopping drops them, and with them their tickets.
-    fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
-        let mut state = self.state.lock();
-        let (outcome, granted) = (change(&mut state), std::mem::take(&mut state.granted));
-        drop(state);
-        granted.into_iter().for_each(Waker::wake);
-        outcome
-    }
+    pub(super) granted: Vec<Waker>,
 }
 
 struct Account {
@@ -96,6 +84,8 @@ struct Account {
     /// Seconds used since the last tick, and the average in processors.
     used: f64,
     rate: f64,
+    /// Seconds since it has last used any.
+    idle: f64,
     /// Processors that it may use; `None` if nobody competes.
     entitlement: Option<f64>,
     /// When each permit was granted and whether its holder is long, by its number.
@@ -104,32 +94,32 @@ struct Account {
 }
 
 /// A waiter's place among those of its pool, and its number.
-type Rank = (Instant, u64);
+pub(super) type Rank = (Instant, u64);
 
 /// Where a waiter hears that it has a permit.
 #[derive(Default)]
-struct Grant {
+pub(super) struct Grant {
     /// The waiter has computed for more than [`SHORT`].
     is_long: bool,
-    state: Mutex<GrantState>,
-    granted: Condvar,
+    pub(super) state: Mutex<GrantState>,
+    pub(super) granted: Condvar,
 }
 
 #[derive(Default)]
-struct GrantState {
-    is_granted: bool,
-    waker: Option<Waker>,
+pub(super) struct GrantState {
+    pub(super) is_granted: bool,
+    pub(super) waker: Option<Waker>,
 }
 
 impl Account {
     fn new(pool: Arc<Pool>) -> Self {
         let (running, waiting) = Default::default();
-        Self { pool, balance: 0.0, used: 0.0, rate: 0.0, entitlement: None, running, waiting }
+        Self { pool, balance: 0.0, used: 0.0, rate: 0.0, idle: f64::INFINITY, entitlement: None, running, waiting }
     }
 
     /// Takes what the pool has used from its bucket.
     fn bill(&mut self) {
-        let seconds = Duration::from_nanos(self.pool.unbilled.swap(0, Ordering::Relaxed)).as_secs_f64();
+        let seconds = self.pool.unbilled.swap(0, Ordering::Relaxed) as f64 / 1e9;
         self.used += seconds;
         self.balance -= seconds;
     }
@@ -143,12 +133,13 @@ impl Account {
     }
 
     /// `rival_weight` is the highest among the pools that are held back.
-    fn claim(&self, rival_weight: Option<f64>) -> Claim {
+    fn claim(&self, processors: f64, rival_weight: Option<f64>) -> Claim {
         if self.is_held_back() {
             return Claim { weight: self.weight(), demand: f64::INFINITY };
         }
         let advantage = rival_weight.map_or(1.0, |rival| (self.weight() / rival).max(1.0));
-        Claim { weight: self.weight(), demand: HEADROOM * self.rate * advantage }
+        let least = if self.idle < AVERAGED_SECONDS { DEMAND_MIN * processors } else { 0.0 };
+        Claim { weight: self.weight(), demand: (HEADROOM * self.rate * advantage).max(least) }
     }
 
     fn refill(&mut self, entitlement: Option<f64>, seconds: f64) {
@@ -165,13 +156,14 @@ impl Account {
 }
 
 impl State {
-    fn new(processors: usize, now: Instant) -> Self {
+    pub(super) fn new(processors: usize, now: Instant) -> Self {
         Self {
             processors,
             accounts: BTreeMap::new(),
             issued: 0,
             ticked: now,
             remote_rate: 0.0,
+            left_by_others: processors as f64,
             is_dormant: true,
             granted: Vec::new(),
         }
@@ -181,18 +173,28 @@ impl State {
         self.accounts.entry(pool.id).or_insert_with(|| Account::new(Arc::clone(pool)))
     }
 
-    fn enqueue(&mut self, pool: &Arc<Pool>, used: Duration, now: Instant) -> (Rank, Arc<Grant>) {
+    pub(super) fn open_accounts(&mut self, pools: &[Arc<Pool>]) {
+        for pool in pools {
+            self.account(pool);
+        }
+    }
+
+    pub(super) fn enqueue(
+        &mut self,
+        pool: &Arc<Pool>,
+        used: Duration,
+        first_request: Instant,
+        now: Instant,
+    ) -> (Rank, Arc<Grant>) {
         self.issued += 1;
-        let (rank, grant) = (
-            (now + used.min(DEMOTION_MAX), self.issued),
-            Arc::new(Grant { is_long: used > SHORT, ..Grant::default() }),
-        );
+        let rank = (if used < SENIORITY { first_request } else { now + used.min(DEMOTION_MAX) }, self.issued);
+        let grant = Arc::new(Grant { is_long: used > SHORT, ..Grant::default() });
         self.account(pool).waiting.insert(rank, Arc::clone(&grant));
         self.dispatch(now);
         (rank, grant)
     }
 
-    fn leave(&mut self, pool: PoolId, rank: Rank, now: Instant) {
+    pub(super) fn leave(&mut self, pool: PoolId, rank: Rank, now: Instant) {
         if let Some(account) = self.accounts.get_mut(&pool) {
             account.waiting.remove(&rank);
             account.running.remove(&rank.1);
@@ -201,21 +203,34 @@ impl State {
         self.dispatch(now);
     }
 
-    /// How many long computations may run: on what the requests of other nodes leave, and on half of the processors in any case.
+    pub(super) fn backlog(&self) -> usize {
+        self.accounts.values().map(|account| account.waiting.len()).sum()
+    }
+
+    fn has_crowd(&self) -> bool {
+        self.backlog() >= CROWD_OF_PROCESSOR * self.processors
+    }
+
+    fn long_holders(&self) -> usize {
+        self.accounts.values().flat_map(|account| account.running.values()).filter(|(_, is_long)| *is_long).count()
+    }
+
+    /// How many long computations may run: on what the requests of other nodes and the machine's other threads leave, and on half of
+    /// the processors in any case.
     fn long_permits(&self) -> usize {
-        let (processors, remote) = (self.processors as f64, HEADROOM * self.remote_rate);
-        if remote < (1.0 - NEARLY_ALL) * processors {
-            return usize::MAX;
+        let processors = self.processors as f64;
+        let mut left = processors - HEADROOM * self.remote_rate;
+        if self.has_crowd() {
+            left = left.min(self.left_by_others.round());
         }
-        ((processors - remote).max(processors / 2.0) as usize).max(1)
+        if left > NEARLY_ALL * processors { usize::MAX } else { (left.max(processors / 2.0) as usize).max(1) }
     }
 
     /// Grants as many permits as may be out, each to the pool that has the fewest.
     fn dispatch(&mut self, now: Instant) {
         let running: usize = self.accounts.values().map(|account| account.running.len()).sum();
         for _ in running..PERMITS_OF_PROCESSOR * self.processors {
-            let holders = self.accounts.values().flat_map(|account| account.running.values());
-            let takes_long = holders.filter(|(_, is_long)| *is_long).count() < self.long_permits();
+            let takes_long = self.long_holders() < self.long_permits();
             let ready = self.accounts.values_mut().filter(|account| account.may_run_more());
             let firsts = ready.filter_map(|account| {
                 let (rank, grant) = account.waiting.first_key_value()?;
@@ -233,143 +248,37 @@ impl State {
         }
     }
 
-    /// Divides the processors anew, and answers whether several pools are busy.
-    fn tick(&mut self, now: Instant, remote_requests: u32) -> bool {
+    /// Divides the processors anew, and answers whether they are contended: by several pools, or by a crowd of one.
+    pub(super) fn tick(&mut self, now: Instant, observed: Observed) -> bool {
         let seconds = (now - std::mem::replace(&mut self.ticked, now)).as_secs_f64();
         let processors = self.processors as f64;
         let averaged = |rate: f64, used: f64| (rate * AVERAGED_SECONDS + used) / (AVERAGED_SECONDS + seconds);
         for account in self.accounts.values_mut() {
             account.bill();
+            account.idle = if account.used > 0.0 { 0.0 } else { account.idle + seconds };
             account.rate = averaged(account.rate, std::mem::take(&mut account.used));
             account.running.retain(|_, (granted, _)| now - *granted < EXPIRY);
         }
-        self.remote_rate = averaged(self.remote_rate, f64::from(remote_requests) * REMOTE_REQUEST_SECONDS);
+        self.remote_rate = averaged(self.remote_rate, f64::from(observed.remote_requests) * REMOTE_REQUEST_SECONDS);
+        let left = observed.idle_processors.map_or(processors, |idle| idle + self.long_holders() as f64);
+        self.left_by_others = averaged(self.left_by_others, left.clamp(0.0, processors) * seconds);
         let rivals = self.accounts.values().filter(|account| account.is_held_back());
         let rival_weight = rivals.map(Account::weight).reduce(f64::max);
-        let claims: Vec<Claim> = self.accounts.values().map(|account| account.claim(rival_weight)).collect();
+        let claims: Vec<Claim> =
+            self.accounts.values().map(|account| account.claim(processors, rival_weight)).collect();
         let busy = claims.iter().filter(|claim| claim.demand > (1.0 - NEARLY_ALL) * processors).count();
         let shares = Shares::new(processors, claims);
         for account in self.accounts.values_mut() {
-            let entitlement = shares.entitlement(account.claim(rival_weight));
+            let entitlement = shares.entitlement(account.claim(processors, rival_weight));
             account.refill(Some(entitlement).filter(|own| *own < NEARLY_ALL * processors), seconds);
         }
         self.dispatch(now);
-        busy > 1
-    }
-}
-
-/// From now on long computations take turns on so many processors.
-pub(crate) fn start(processors: usize, ticker: Thread) {
-    SCHEDULER.get_or_init(|| Scheduler { state: Mutex::new(State::new(processors.max(1), Instant::now())), ticker });
-}
-
-/// Refills the buckets. Answers whether the next tick is due after a slice; otherwise the ticker is unparked once one is.
-pub(crate) fn tick() -> bool {
-    let Some(scheduler) = SCHEDULER.get() else { return false };
-    let pools = Pool::all();
-    scheduler.change(|state| {
-        for pool in pools {
-            state.account(&pool);
-        }
-        let is_contended = state.tick(Instant::now(), REMOTE_REQUESTS.swap(0, Ordering::Relaxed));
-        IS_CONTENDED.store(is_contended, Ordering::Relaxed);
         let is_in_use = |account: &Account| !(account.running.is_empty() && account.waiting.is_empty());
         // Recent use outlives the pool's sessions, or a new connection for each statement would escape its share.
         let is_remembered = |account: &Account| Arc::strong_count(&account.pool) > 1 || account.rate > FORGOTTEN_RATE;
-        state.accounts.retain(|_, account| is_remembered(account) || is_in_use(account));
-        state.is_dormant = !is_contended && !state.accounts.values().any(is_in_use);
-        !state.is_dormant
-    })
-}
-
-/// Another node has asked for a read or a write by key.
-#[inline]
-pub fn note_remote_request() {
-    REMOTE_REQUESTS.fetch_add(1, Ordering::Relaxed);
-}
-
-/// How many wait for a permit.
-pub(crate) fn backlog() -> usize {
-    let waiting = |state: &mut State| state.accounts.values().map(|account| account.waiting.len()).sum();
-    SCHEDULER.get().map_or(0, |scheduler| scheduler.change(waiting))
-}
-
-/// Whether several pools are busy.
-pub(crate) fn is_contended() -> bool {
-    IS_CONTENDED.load(Ordering::Relaxed)
-}
-
-/// Asks for a permit; `None` if the process has no scheduler.
-pub(crate) fn request(meter: &Arc<Meter>) -> Option<Ticket> {
-    let scheduler = SCHEDULER.get()?;
-    let (pool, now) = (Arc::clone(&meter.membership.load().share), Instant::now());
-    let ((rank, grant), was_dormant) =
-        scheduler.change(|state| (state.enqueue(&pool, meter.used(), now), std::mem::take(&mut state.is_dormant)));
-    if was_dormant {
-        scheduler.ticker.unpark();
-    }
-    let entry = Some(Entry { scheduler, pool: pool.id, rank });
-    Some(Ticket { entry, grant, _waiting: meter.wait_for(WaitEvent::Processor) })
-}
-
-/// A request in the scheduler's state, granted or not, which is taken out when this is dropped.
-struct Entry {
-    scheduler: &'static Scheduler,
-    pool: PoolId,
-    rank: Rank,
-}
-
-impl Drop for Entry {
-    fn drop(&mut self) {
-        self.scheduler.change(|state| state.leave(self.pool, self.rank, Instant::now()));
-    }
-}
-
-/// A request for a permit.
-pub(crate) struct Ticket {
-    /// `None` once the permit is taken.
-    entry: Option<Entry>,
-    grant: Arc<Grant>,
-    _waiting: Waiting,
-}
-
-impl Ticket {
-    pub(crate) fn try_take(&mut self) -> Option<Permit> {
-        let is_granted = self.grant.state.lock().is_granted;
-        self.entry.take_if(|_| is_granted).map(|entry| Permit { _entry: entry, since: Instant::now() })
-    }
-
-    pub(crate) fn poll(&mut self, waker: &Waker) -> Poll<Permit> {
-        if let Some(permit) = self.try_take() {
-            return Poll::Ready(permit);
-        }
-        // The waker that is replaced may own a task, so it is dropped outside the lock.
-        let _before = self.grant.state.lock().waker.replace(waker.clone());
-        self.try_take().map_or(Poll::Pending, Poll::Ready)
-    }
-
-    /// Blocks the thread until the permit is granted or `ended` fails.
-    pub(crate) fn wait(mut self, ended: impl Fn() -> SqlResult<()>) -> SqlResult<Permit> {
-        loop {
-            let Grant { state, granted, .. } = &*self.grant;
-            granted.wait_while_for(&mut state.lock(), |state| !state.is_granted, CANCEL_INTERVAL);
-            ended()?;
-            if let Some(permit) = self.try_take() {
-                return Ok(permit);
-            }
-        }
-    }
-}
-
-/// The right to compute for a slice.
-pub(crate) struct Permit {
-    _entry: Entry,
-    since: Instant,
-}
-
-impl Permit {
-    pub(crate) fn is_used_up(&self, now: Instant) -> bool {
-        now.saturating_duration_since(self.since) >= SLICE
+        self.accounts.retain(|_, account| is_remembered(account) || is_in_use(account));
+        self.is_dormant = busy <= 1 && !self.accounts.values().any(is_in_use);
+        busy > 1 || self.has_crowd()
     }
 }
 
@@ -382,17 +291,17 @@ mod tests {
         state: State,
         now: Instant,
         /// In each slice.
-        remote_requests: u32,
+        observed: Observed,
     }
 
     impl Model {
         fn new() -> Self {
             let now = Instant::now();
-            Self { state: State::new(2, now), now, remote_requests: 0 }
+            Self { state: State::new(2, now), now, observed: Observed::default() }
         }
 
         fn ask(&mut self, pool: &Arc<Pool>, used: Duration) -> (Rank, Arc<Grant>) {
-            self.state.enqueue(pool, used, self.now)
+            self.state.enqueue(pool, used, self.now, self.now)
         }
 
         /// Lets a slice pass, after which each holder asks again. Answers how many each pool had.
@@ -401,12 +310,12 @@ mod tests {
             let held = pools.map(|pool| Vec::from_iter(self.state.account(pool).running.keys().copied()));
             for (pool, numbers) in pools.into_iter().zip(&held) {
                 for number in numbers {
-                    pool.unbilled.fetch_add(SLICE.as_nanos() as u64, Ordering::Relaxed);
+                    pool.unbilled.fetch_add(SLICE.as_nanos() as i64, Ordering::Relaxed);
                     self.state.leave(pool.id, (self.now, *number), self.now);
                     self.ask(pool, DEMOTION_MAX);
                 }
             }
-            self.state.tick(self.now, self.remote_requests);
+            self.state.tick(self.now, self.observed);
             held.map(|numbers| numbers.len())
         }
     }
@@ -436,16 +345,31 @@ mod tests {
     fn short_statements_take_their_share_without_permits_and_give_it_back() {
         let (mut model, long, short) = (Model::new(), pool(3, 100), pool(4, 900));
         (0..200).for_each(|_| drop(model.ask(&long, DEMOTION_MAX)));
-        let mut of_long = |short_nanos: u64| -> usize {
+        let mut of_long = |short_nanos: i64| -> usize {
             let mut slice = || {
                 short.unbilled.fetch_add(short_nanos, Ordering::Relaxed);
                 model.slice([&long, &short])[0]
             };
             (0..1400).map(|_| slice()).skip(400).sum()
         };
-        assert!(of_long(SLICE.as_nanos() as u64).abs_diff(200) < 20);
+        assert!(of_long(SLICE.as_nanos() as i64).abs_diff(200) < 20);
         assert!(!short.is_throttled.load(Ordering::Relaxed));
         assert_eq!(of_long(0), 1000 * 2 * PERMITS_OF_PROCESSOR);
+    }
+
+    #[test]
+    fn a_pool_that_hardly_gets_to_run_has_room_made_for_it() {
+        let (mut model, long, starved) = (Model::new(), pool(9, 100), pool(10, 100));
+        (0..200).for_each(|_| drop(model.ask(&long, DEMOTION_MAX)));
+        let has_limit = [0, 1000, 0].map(|nanos| {
+            for _ in 0..100 {
+                starved.unbilled.fetch_add(nanos, Ordering::Relaxed);
+                model.slice([&long, &starved]);
+            }
+            model.state.account(&long).entitlement.is_some()
+        });
+        assert_eq!(has_limit, [false, true, false]);
+        assert!(model.state.tick(model.now, Observed::default()), "a crowd leaves the workers early");
     }
 
     #[test]
@@ -453,10 +377,37 @@ mod tests {
         let (mut model, long) = (Model::new(), pool(6, 100));
         (0..200).for_each(|_| drop(model.ask(&long, DEMOTION_MAX)));
         let running = [100, 0].map(|requests| {
-            model.remote_requests = requests;
+            model.observed.remote_requests = requests;
             (0..400).fold(0, |_, _| model.slice([&long])[0])
         });
         assert_eq!(running, [1, 2 * PERMITS_OF_PROCESSOR]);
+    }
+
+    #[test]
+    fn a_crowd_leaves_room_for_the_other_threads_of_the_machine_and_one_query_does_not() {
+        let running = [(200, 3.0), (200, 0.2), (6, 3.0)].map(|(computations, others)| {
+            let (mut model, long) = (Model::new(), pool(7, 100));
+            (0..computations).for_each(|_| drop(model.ask(&long, DEMOTION_MAX)));
+            (0..400).fold(0, |_, _| {
+                model.observed.idle_processors = Some(2.0 - others - model.state.long_holders() as f64);
+                model.slice([&long])[0]
+            })
+        });
+        assert_eq!(running, [1, 2 * PERMITS_OF_PROCESSOR, 2 * PERMITS_OF_PROCESSOR]);
+    }
+
+    #[test]
+    fn a_statement_that_has_begun_goes_before_later_ones_until_it_is_long() {
+        let is_next = [SLICE, SENIORITY].map(|used| {
+            let (mut model, pool) = (Model::new(), pool(8, 100));
+            let begun = model.now;
+            model.now += SLICE;
+            let others: Vec<_> = (0..6).map(|_| model.ask(&pool, Duration::ZERO)).collect();
+            let (_, grant) = model.state.enqueue(&pool, used, begun, model.now);
+            model.state.leave(pool.id, others[0].0, model.now);
+            is_granted(&grant)
+        });
+        assert_eq!(is_next, [true, false]);
     }
 
     #[test]
@@ -466,7 +417,7 @@ mod tests {
         let (_, young) = model.ask(&pool, SLICE);
         model.state.leave(pool.id, old[0].0, model.now);
         assert!(is_granted(&young) && !is_granted(&old[4].1));
-        model.state.tick(model.now + EXPIRY, 0);
+        model.state.tick(model.now + EXPIRY, Observed::default());
         assert!(old.iter().all(|(_, grant)| is_granted(grant)));
     }
 }

@@ -306,6 +306,7 @@ impl Run<'_> {
         let entries: Vec<&mut Entry> = found.iter_mut().flat_map(|found| &mut found.entries).collect();
         self.budget.spend(entries.len() * ROW_COST)?;
         fill(self.reader()?, entries).await.map_err(Stop::Read)?;
+        governor::before_computing().await;
         let lacking = lacking_values(&mut found, leaf.decoder.columns());
         if !lacking.is_empty() {
             self.expand_rows(lacking, leaf.decoder.columns()).await?;
@@ -344,6 +345,7 @@ impl Run<'_> {
             }
             self.budget.spend(open.len().min(round.lookups()) * REQUEST_COST + round.spans() * SEEK_COST)?;
             let mut answers = round.send().await.map_err(Stop::Read)?;
+            governor::before_computing().await;
             let mut cost = 0;
             for reading in &mut open {
                 let batch = reading.cursor.take(&mut answers).map_err(Stop::Read)?;
