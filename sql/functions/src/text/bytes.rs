@@ -135,12 +135,16 @@ fn set_bit(bytes: &[u8], index: i64, value: i32) -> SqlResult<Vec<u8>> {
     Ok(changed)
 }
 
+fn substring(bytes: &[u8], start: i32, length: Option<i32>) -> SqlResult<Vec<u8>> {
+    bytes_window(bytes, start, length).map(<[u8]>::to_vec)
+}
+
 fn overlay(bytes: &[u8], new: &[u8], start: i32, length: i32) -> SqlResult<Vec<u8>> {
     if start <= 0 {
         return Err(negative_length());
     }
     let tail = start.checked_add(length).ok_or_else(|| out_of_range("integer"))?;
-    Ok([bytes_window(bytes, 1, Some(start - 1))?, new.to_vec(), bytes_window(bytes, tail, None)?].concat())
+    Ok([bytes_window(bytes, 1, Some(start - 1))?, new, bytes_window(bytes, tail, None)?].concat())
 }
 
 /// Parts and bits.
@@ -151,13 +155,13 @@ pub(crate) static BYTES: &[Function] = &[
     function("bit_count", &[B], Oid::INT8, |_, args| {
         one(args, |bytes: &[u8]| bytes.iter().map(|byte| i64::from(byte.count_ones())).sum::<i64>())
     }),
-    function("substr", &[B, I], B, |_, args| two(args, |bytes: &[u8], start: i32| bytes_window(bytes, start, None))),
+    function("substr", &[B, I], B, |_, args| two(args, |bytes: &[u8], start: i32| substring(bytes, start, None))),
     function("substr", &[B, I, I], B, |_, args| {
-        three(args, |bytes: &[u8], start: i32, length: i32| bytes_window(bytes, start, Some(length)))
+        three(args, |bytes: &[u8], start: i32, length: i32| substring(bytes, start, Some(length)))
     }),
-    function("substring", &[B, I], B, |_, args| two(args, |bytes: &[u8], start: i32| bytes_window(bytes, start, None))),
+    function("substring", &[B, I], B, |_, args| two(args, |bytes: &[u8], start: i32| substring(bytes, start, None))),
     function("substring", &[B, I, I], B, |_, args| {
-        three(args, |bytes: &[u8], start: i32, length: i32| bytes_window(bytes, start, Some(length)))
+        three(args, |bytes: &[u8], start: i32, length: i32| substring(bytes, start, Some(length)))
     }),
     function("overlay", &[B, B, I], B, |_, args| {
         three(args, |bytes: &[u8], new: &[u8], start: i32| overlay(bytes, new, start, new.len() as i32))

@@ -57,10 +57,9 @@ fn substring(text: &str, start: i32, length: Option<i32>) -> SqlResult<String> {
     Ok(characters(text, from, to).to_owned())
 }
 
-pub(super) fn bytes_window(bytes: &[u8], start: i32, length: Option<i32>) -> SqlResult<Vec<u8>> {
+pub(super) fn bytes_window(bytes: &[u8], start: i32, length: Option<i32>) -> SqlResult<&[u8]> {
     let (from, to) = window(start, length)?;
-    let (from, to) = (from.min(bytes.len()), to.min(bytes.len()));
-    Ok(if from < to { bytes[from..to].to_vec() } else { Vec::new() })
+    Ok(bytes.get(from..to.min(bytes.len())).unwrap_or_default())
 }
 
 fn left(text: &str, count: i32) -> String {
