@@ -178,6 +178,9 @@ fn route_of(range: &RangeDescriptor, leader: Option<NodeId>) -> Route {
 }
 
 /// The range map as last read from meta.
+///
+/// All requests that were under way to a shard hear of a change at once. Only the first has news, and the others must not replace the
+/// map by itself: that costs a look at every thread that the process has had.
 pub(crate) struct Router {
     map: ArcSwap<RangeMap>,
 }
@@ -196,6 +199,9 @@ impl Router {
     pub(crate) async fn refresh(&self, meta: &dyn MetaClient) -> Result<()> {
         let version = self.map().version;
         let changes = meta.ranges_since(version).await?;
+        if changes.version <= self.map().version {
+            return Ok(());
+        }
         let mut outcome = Ok(());
         self.map.rcu(|known| match (changes.version > known.version).then(|| known.with_changes(&changes)) {
             Some(Ok(map)) => Arc::new(map),
@@ -210,13 +216,19 @@ impl Router {
 
     /// Notes that a route's node does not serve, and whom it has named, unless somebody found another one since the route was taken.
     pub(crate) fn redirect(&self, asked: &Route, named: Option<NodeId>) {
-        self.map.rcu(|known| {
+        let is_news = |known: &RangeMap| {
             let route = known.route(&asked.start);
-            if (route.shard, route.node) != (asked.shard, asked.node) {
+            (route.shard, route.node) == (asked.shard, asked.node)
+        };
+        if !is_news(&self.map()) {
+            return;
+        }
+        self.map.rcu(|known| {
+            if !is_news(known) {
                 return Arc::clone(known);
             }
             let mut map = RangeMap::clone(known);
-            map.routes.lay(route.redirected(named));
+            map.routes.lay(known.route(&asked.start).redirected(named));
             Arc::new(map)
         });
     }
