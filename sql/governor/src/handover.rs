@@ -13,7 +13,7 @@ use std::{
 use tokio::runtime::{Handle, RuntimeFlavor};
 use types::interrupt;
 
-use crate::scheduler;
+use crate::{progress::HandedOver, scheduler};
 
 /// What a function may compute before that: several times what a short statement needs.
 const SHORT: Duration = Duration::from_millis(20);
@@ -75,6 +75,7 @@ pub(crate) fn handed_over<T>(work: impl FnOnce() -> T) -> T {
         PAUSING.fetch_add(1, Ordering::Relaxed);
         std::thread::sleep(TAKEOVER);
         PAUSING.fetch_sub(1, Ordering::Relaxed);
+        let _handed_over = HandedOver::begin();
         work()
     })
 }
