@@ -137,3 +137,39 @@ pub(crate) fn left(is_enough: impl Fn(usize) -> bool) -> usize {
     }
     left()
 }
+
+#[cfg(test)]
+mod tests {
+    use sql_error::SqlState;
+
+    use super::*;
+    use crate::{memory::check_thread, pool::Pool};
+
+    #[test]
+    fn only_a_crowded_pool_is_refused_a_thread_and_only_beyond_the_limit() {
+        let pool = std::sync::Arc::<Pool>::default();
+        let is_refused = |is_exhausted| {
+            IS_EXHAUSTED.store(is_exhausted, Ordering::Relaxed);
+            check_thread(&pool).is_err_and(|error| error.state() == SqlState::OutOfMemory)
+        };
+        assert_eq!([true, false].map(is_refused), [false, false]);
+        let _threads: Vec<_> = std::iter::from_fn(|| (!pool.is_crowded()).then(|| pool.block_thread())).collect();
+        assert_eq!([true, false].map(is_refused), [true, false]);
+    }
+
+    #[test]
+    fn a_thread_is_trimmed_under_pressure_and_not_too_often() {
+        thread_local! {
+            static TRIMS: Cell<u32> = const { Cell::new(0) };
+        }
+        let count = || TRIMS.set(TRIMS.get() + 1);
+        set_limit(Limit { bytes: usize::MAX, release: || (), trim_thread: count, set_pressure: |_| () });
+        let began = Instant::now();
+        let trims_after = |(has_pressure, half_intervals): (bool, u32)| {
+            HAS_PRESSURE.store(has_pressure, Ordering::Relaxed);
+            trim_thread(began + TRIM_INTERVAL / 2 * half_intervals);
+            TRIMS.get()
+        };
+        assert_eq!([(false, 0), (true, 1), (true, 2), (true, 3), (false, 9)].map(trims_after), [0, 1, 1, 2, 2]);
+    }
+}
