@@ -120,8 +120,9 @@ impl Drop for Watchdog {
 }
 
 enum Reserve {
-    /// A task blocks a worker, or is about to, until the sender is dropped.
+    /// A task blocks a worker, or is about to, until the sender is dropped. It ends at once if no worker can be spared.
     Blocked {
+        task: tokio::task::JoinHandle<()>,
         has_worker: Arc<AtomicBool>,
         _release: mpsc::Sender<()>,
     },
@@ -134,15 +135,30 @@ impl Reserve {
     fn block(workers: &Handle) -> Self {
         let ((release, released), has_worker) = (mpsc::channel(), Arc::new(AtomicBool::new(false)));
         let reported = Arc::clone(&has_worker);
-        workers.spawn(async move {
-            reported.store(true, Ordering::SeqCst);
-            let _dropped = released.recv();
-        });
-        Self::Blocked { has_worker, _release: release }
+        let task = workers.spawn(async move { block_worker(&reported, &released) });
+        Self::Blocked { task, has_worker, _release: release }
+    }
+
+    fn has_given_up(&self) -> bool {
+        matches!(self, Self::Blocked { task, .. } if task.is_finished())
     }
 
     fn has_worker(&self) -> bool {
         matches!(self, Self::Blocked { has_worker, .. } if has_worker.load(Ordering::SeqCst))
+    }
+}
+
+/// Blocks this worker until it is released, but only if the others take over all tasks that wait for it.
+///
+/// No other worker can steal the task in its LIFO slot, which would so never run. And they steal from its queue only when they have nothing else.
+fn block_worker(has_worker: &AtomicBool, released: &mpsc::Receiver<()>) {
+    let (last_of_queue, is_stolen) = mpsc::channel();
+    // Each new task takes the slot, and moves the one that was there to the end of the queue.
+    tokio::spawn(async move { last_of_queue.send(()) });
+    tokio::spawn(async {});
+    if is_stolen.recv_timeout(PROBE_TIME).is_ok() {
+        has_worker.store(true, Ordering::SeqCst);
+        let _dropped = released.recv();
     }
 }
 
@@ -192,6 +208,9 @@ impl WorkerGuard {
     }
 
     fn look(&mut self, now: Instant) {
+        if self.reserve.has_given_up() {
+            self.reserve = Reserve::Released { since: now };
+        }
         let is_released = matches!(self.reserve, Reserve::Released { .. });
         if (is_overloaded() || is_released || is_stalled()) && progress::is_any_stuck(now) {
             self.stuck = Some(now);
@@ -225,8 +244,17 @@ impl WorkerGuard {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::*;
     use crate::{Meter, scope};
+
+    fn await_reserve(guard: &mut WorkerGuard) {
+        while !guard.reserve.has_worker() {
+            guard.look(Instant::now());
+            thread::sleep(scheduler::SLICE);
+        }
+    }
 
     #[test]
     fn statements_that_never_give_way_leave_a_worker_to_other_tasks() {
@@ -234,9 +262,7 @@ mod tests {
         let runtime = builder.worker_threads(2 + RESERVE_WORKERS).build().expect("a runtime");
         let workers = runtime.handle().clone();
         let mut guard = WorkerGuard::new(workers);
-        while !guard.reserve.has_worker() {
-            thread::yield_now();
-        }
+        await_reserve(&mut guard);
         let mut look_until = |holds: &dyn Fn() -> bool| {
             while !holds() {
                 guard.look(Instant::now());
@@ -260,10 +286,25 @@ mod tests {
         assert!(is_stalled());
         ends.store(true, Ordering::SeqCst);
         look_until(&|| !is_stalled());
-        while !guard.reserve.has_worker() {
-            guard.look(Instant::now());
-            thread::sleep(scheduler::SLICE);
-        }
+        await_reserve(&mut guard);
         assert!(!is_stalled());
+    }
+
+    #[test]
+    fn the_reserve_keeps_no_task_from_running() {
+        // With one worker nobody takes the tasks over, and with two the other does.
+        for workers in [1, 2] {
+            let runtime =
+                tokio::runtime::Builder::new_multi_thread().worker_threads(workers).build().expect("a runtime");
+            let ((_release, released), (ran, have_run)) = (mpsc::channel(), mpsc::channel());
+            runtime.spawn(async move {
+                for (number, ran) in std::iter::repeat_n(ran, 3).enumerate() {
+                    tokio::spawn(async move { ran.send(number) });
+                }
+                block_worker(&AtomicBool::new(false), &released);
+            });
+            let numbers = std::iter::from_fn(|| have_run.recv_timeout(Duration::from_secs(60)).ok());
+            assert_eq!(numbers.collect::<BTreeSet<_>>(), [0, 1, 2].into(), "with {workers} workers");
+        }
     }
 }
