@@ -122,7 +122,9 @@ impl Peers {
     /// have been noted long ago, so it takes most of all nodes, too.
     pub(crate) fn missing(&self) -> Vec<String> {
         let identity = self.identity.lock();
-        let all: Vec<u64> = identity.nodes.iter().map(|known| known.id).chain([identity.node]).collect();
+        // The identity also has the nodes that are gone.
+        let others = identity.nodes.iter().map(|known| known.id).filter(|id| self.nodes.knows(NodeId(*id)));
+        let all: Vec<u64> = others.chain([identity.node]).collect();
         let members = self.unconnected(&identity, &identity.meta_members);
         let nodes = self.unconnected(&identity, &all);
         let works = members.len() * 2 < identity.meta_members.len() && nodes.len() * 2 <= all.len();
