@@ -20,12 +20,13 @@ stop() {
 }
 trap stop EXIT
 
-# Starts a node's process; arguments go to `sharddb start`, the variable `rpc` may name its address for other nodes.
+# Starts a node's process; arguments go to `sharddb start`, the variable `rpc` may name its address for other nodes,
+# and `launcher` a program that executes it.
 # Sets: server (its process id).
 launch_node() {
     local name=$1
     shift
-    "$sharddb" start --data "$work/$name" --sql-addr 127.0.0.1:0 --rpc-addr "${rpc:-127.0.0.1:0}" \
+    ${launcher:+"$launcher"} "$sharddb" start --data "$work/$name" --sql-addr 127.0.0.1:0 --rpc-addr "${rpc:-127.0.0.1:0}" \
         --http-addr 127.0.0.1:0 "$@" >"$work/$name.log" 2>&1 &
     server=$!
     servers+=("$server")
