@@ -28,6 +28,12 @@ def repeated(item: str, size: int, last: str, around: str = "  ") -> str:
     return f"'{around[0].strip()}' || repeat('{item}', {size // len(item.encode())}) || '{last}{around[1].strip()}'"
 
 
+def ranges(constructor: str, bound: str) -> tuple[list[str], list[str]]:
+    """Arrays of one range and of many in descending order, whose bounds are an expression of a number."""
+    item = f"{constructor}({bound.format('-4 * n')}, {bound.format('2 - 4 * n')})"
+    return [f"(SELECT array_agg({item}) FROM generate_series(1, {count}) n)" for count in (1, LARGE)], []
+
+
 def points(count: int) -> str:
     """The corners of a polygon that is nearly a circle."""
     return listed(f"point(1e6 * cos(n * 2 * pi() / {count}), 1e6 * sin(n * 2 * pi() / {count}))", count)
@@ -111,6 +117,13 @@ SOURCES: dict[str, tuple[list[str], list[str]]] = {
     "path": (["'((0,0),(1,1))'", f"'(' || {points(LARGE)} || ')'"], []),
     "polygon": (["'((0,0),(1,1),(1,0))'", f"'(' || {points(LARGE)} || ')'"], []),
     "int4multirange": (["'{[1,2)}'", RANGES % (0, 2), RANGES % (1, 3)], []),
+    "int4range[]": ranges("int4range", "{}"),
+    "int8range[]": ranges("int8range", "{}"),
+    "numrange[]": ranges("numrange", "{}"),
+    "daterange[]": ranges("daterange", "date '9000-01-01' + ({})"),
+    "tsrange[]": ranges("tsrange", "to_timestamp({})::timestamp"),
+    "tstzrange[]": ranges("tstzrange", "to_timestamp({})"),
+    "interval[]": (["'{1 day}'", repeated("1 day,", LARGE * 6, "1 day", "{}")], []),
     "hstore": (PAIRS, []),
     "ltree": (TREES, []),
     "lquery": (TREE_QUERIES, []),
@@ -134,7 +147,7 @@ PLAIN = {
     "isbn13": "9780393040029", "ismn": "M230671187", "ismn13": "9790230671187", "issn": "14364522", "issn13": "9771436452008",
     "upc": "220356483481", "datemultirange": "{}", "int8multirange": "{[1,2)}", "nummultirange": "{[1,2)}", "tsmultirange": "{}",
     "tstzmultirange": "{}", "regcollation": '"C"', "regnamespace": "public", "regoper": "||/", "regoperator": "+(int4,int4)",
-    "regprocedure": "now()",
+    "regprocedure": "now()", "lo": "1",
 }  # fmt: skip
 
 # Types whose arguments are those of another one.

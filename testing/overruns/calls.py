@@ -29,7 +29,7 @@ COMBINATIONS_MAX = 100
 STORED_LENGTH = 18
 # Nobody can call functions with these, or only with a text that a cast is called with, too.
 UNCALLABLE = {"internal", "cstring", "cstring[]", "pg_ddl_command", "pg_node_tree", "unknown", "anyenum", "void"}
-UNCALLABLE |= {"pg_dependencies", "pg_mcv_list", "pg_ndistinct", "refcursor"}
+UNCALLABLE |= {"pg_dependencies", "pg_mcv_list", "pg_ndistinct", "refcursor", "trigger"}
 # They end the session that calls them.
 SKIPPED = {"pg_terminate_backend"}
 
