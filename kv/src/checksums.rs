@@ -42,6 +42,38 @@ pub struct ReplicaChecksum {
     pub is_unreadable: bool,
 }
 
+/// The replicas of one shard.
+struct Checked {
+    replicas: Vec<ReplicaChecksum>,
+    /// The key behind the shard.
+    end: Bytes,
+    /// The sums were dropped, since two looks found different ones.
+    has_changed: bool,
+}
+
+impl Checked {
+    fn sums(&self) -> impl Iterator<Item = (NodeId, u64)> {
+        self.replicas.iter().filter_map(|replica| Some((replica.node, replica.sum.as_ref()?.checksum)))
+    }
+
+    fn differs(&self) -> bool {
+        self.sums().zip(self.sums().skip(1)).any(|((_, one), (_, next))| one != next)
+    }
+
+    /// Keeps a difference only if an earlier look has found the same sums. Loads and the removal of dropped tables change the past, so
+    /// replicas that are read at different positions of the log may differ for a moment.
+    fn confirmed_by(mut self, earlier: &Self) -> Self {
+        self.has_changed = self.differs() && !self.sums().eq(earlier.sums());
+        if self.has_changed {
+            for replica in self.replicas.iter_mut().filter(|replica| replica.sum.is_some()) {
+                (replica.sum, replica.agrees) = (None, None);
+                replica.error = Some("the shard has changed while it was read".to_owned());
+            }
+        }
+        self
+    }
+}
+
 /// One shard while a timestamp is closed.
 struct Closed {
     route: Route,
@@ -59,8 +91,8 @@ impl Client {
         let _kept = SnapshotPin::new(self.clone(), ts);
         let (mut sums, mut start) = (Vec::new(), Bytes::new());
         loop {
-            let (of_shard, end) = self.check_shard(&start, ts).await?;
-            sums.extend(of_shard);
+            let Checked { replicas, end, .. } = self.check_shard(&start, ts).await?;
+            sums.extend(replicas);
             if end.is_empty() {
                 return Ok(sums);
             }
@@ -68,31 +100,29 @@ impl Client {
         }
     }
 
-    /// The same for the shard that holds a key, with only differences that last. Loads and the removal of dropped tables change
-    /// the past, so replicas may differ for a moment; then a second look finds other sums, and the answer is empty.
+    /// The same for the shard that holds a key. The answer is empty if it has changed while it was read.
     #[boxed::future]
     pub async fn check_replicas_at(&self, key: &Bytes) -> Result<Vec<ReplicaChecksum>> {
         let ts = self.timestamp().await?;
         let _kept = SnapshotPin::new(self.clone(), ts);
-        let (first, _) = self.check_shard(key, ts).await?;
-        let sums: Vec<u64> = first.iter().flat_map(|replica| &replica.sum).map(|sum| sum.checksum).collect();
-        if sums.windows(2).all(|pair| pair[0] == pair[1]) {
-            return Ok(first);
-        }
-        let (second, _) = self.check_shard(key, ts).await?;
-        let sum = |replica: &ReplicaChecksum| (replica.node, replica.sum.as_ref().map(|sum| sum.checksum));
-        Ok(if first.iter().map(sum).eq(second.iter().map(sum)) { second } else { Vec::new() })
+        let checked = self.check_shard(key, ts).await?;
+        Ok(if checked.has_changed { Vec::new() } else { checked.replicas })
     }
 
-    /// Checks the shard that holds a key; answers its end, too.
-    async fn check_shard(&self, key: &Bytes, ts: Timestamp) -> Result<(Vec<ReplicaChecksum>, Bytes)> {
+    /// Checks the shard that holds a key, twice if its replicas differ.
+    async fn check_shard(&self, key: &Bytes, ts: Timestamp) -> Result<Checked> {
+        let first = self.read_shard(key, ts).await?;
+        if first.differs() { Ok(self.read_shard(key, ts).await?.confirmed_by(&first)) } else { Ok(first) }
+    }
+
+    async fn read_shard(&self, key: &Bytes, ts: Timestamp) -> Result<Checked> {
         let mut attempts = Attempts::default();
         loop {
             let route = self.ranges().route(key).clone();
             let stale = match self.close_shard(&route, ts).await? {
                 Routed::Stale(stale) => stale,
                 Routed::Done(closed) => match self.sum_replicas(&closed).await {
-                    Ok(sums) => return Ok((sums, closed.route.end)),
+                    Ok(replicas) => return Ok(Checked { replicas, end: closed.route.end, has_changed: false }),
                     Err(stale) => stale,
                 },
             };
@@ -187,5 +217,36 @@ fn reason(kind: Kind) -> String {
         Kind::Refused(refused) => refused.message,
         Kind::Unreachable(reason) | Kind::Ambiguous(reason) => reason,
         other => Error::from_failure(other).to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn look(checksums: [u64; 3]) -> Checked {
+        let replica = |(node, checksum)| ReplicaChecksum {
+            shard: ShardId(1),
+            start: Bytes::new(),
+            end: Bytes::new(),
+            node: NodeId(node),
+            role: "voter",
+            read_at: Timestamp(1),
+            sum: Some(kv::ChecksumPart { checksum, ..kv::ChecksumPart::default() }),
+            agrees: Some(checksum == checksums[0]),
+            error: None,
+            is_unreadable: false,
+        };
+        Checked { replicas: (1..).zip(checksums).map(replica).collect(), end: Bytes::new(), has_changed: false }
+    }
+
+    #[test]
+    fn only_a_difference_that_two_looks_find_is_reported() {
+        let agreements = |second| -> Vec<Option<bool>> {
+            look(second).confirmed_by(&look([7, 7, 0])).replicas.iter().map(|replica| replica.agrees).collect()
+        };
+        assert_eq!(agreements([7, 7, 0]), [Some(true), Some(true), Some(false)]);
+        assert_eq!(agreements([0, 0, 0]), [Some(true); 3]);
+        assert_eq!(agreements([0, 7, 0]), [None; 3]);
     }
 }
