@@ -7,7 +7,7 @@ use meta::MetaTransport;
 use node::{Hub, Peers};
 use parking_lot::Mutex;
 use proto::{
-    NodeId,
+    ClusterVersion, NodeId,
     kv::{Failure, Request, Response, failure::Kind, response},
     meta::{Answer, Call, Node as NodeRecord, NodeState},
     raft::{FetchSnapshot, Message, SnapshotChunk},
@@ -35,6 +35,14 @@ pub(crate) struct Identity {
     pub(crate) meta_members: Vec<u64>,
     /// The other nodes.
     pub(crate) known: Vec<u64>,
+    /// The cluster version that it has adopted. A new node has none, and heartbeats raise it as after an upgrade.
+    pub(crate) version: Option<ClusterVersion>,
+}
+
+impl Identity {
+    pub(crate) fn version(&self) -> ClusterVersion {
+        self.version.unwrap_or(ClusterVersion::OLDEST)
+    }
 }
 
 /// What one life of a node sends. Nothing leaves it once that has ended.
@@ -193,7 +201,10 @@ impl Peers for Endpoint {
         Ok(())
     }
 
-    fn adopt_version(&self, _version: proto::ClusterVersion) -> std::io::Result<()> {
+    fn adopt_version(&self, version: ClusterVersion) -> std::io::Result<()> {
+        if !self.life.is_cancelled() {
+            self.identity.lock().version = Some(version);
+        }
         Ok(())
     }
 }

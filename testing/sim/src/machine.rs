@@ -167,10 +167,9 @@ impl Machine {
             record: self.record(),
             incarnation: endpoint.incarnation,
             founds: self.id == FIRST_NODE && identity.known.is_empty(),
+            version: identity.version(),
             cluster_id: identity.cluster_id,
             meta_members: identity.meta_members,
-            // Heartbeats raise it, as after an upgrade.
-            version: proto::ClusterVersion::OLDEST,
             holds_version: false,
             engine,
             clock: Arc::clone(&self.clocks) as Arc<dyn meta::Clock>,
@@ -194,6 +193,7 @@ impl Machine {
         copy_snapshots(&snapshots(incarnation), &snapshots(incarnation + 1)).expect("snapshots can be copied");
         // What the process still does, it does to a disk that nobody looks at any more.
         if let Some(Started { layers, .. }) = life.started.borrow().clone() {
+            assert_eq!(layers.meta().cluster_version(), self.identity.lock().version(), "the version in use is stored");
             layers.end_tasks();
             tokio::spawn(async move { layers.halt().await });
         }
