@@ -201,7 +201,7 @@ impl Trouble {
             _ => {
                 let Some(layers) = self.cluster.machine(ids[0]).layers() else { return Ok("nothing") };
                 // Or nodes would seldom be away for long enough to need a snapshot. The next heartbeat undoes it.
-                if self.random.random_bool(0.5) {
+                if self.random.random_bool(0.5) && !repair::is_double_damage(&self.cluster) {
                     layers.raft().wait_for_absent_nodes(Duration::ZERO);
                 }
                 return layers.raft().compact().await.map(|()| "compacted").map_err(|error| error.to_string());

@@ -45,6 +45,13 @@ pub(crate) fn damage(cluster: &Arc<Cluster>, ids: &[u64], random: &mut StdRng) {
     }
 }
 
+/// Whether a volume is damaged beside another that is, or was. The third volume may then depend on a log to catch up, since the only
+/// snapshot cannot be read.
+pub(crate) fn is_double_damage(cluster: &Cluster) -> bool {
+    let damaged = cluster.members().filter(|machine| machine.engine().damage().is_some()).count();
+    damaged + usize::from(cluster.has_replaced()) > 1
+}
+
 /// Waits until no volume is damaged and those that were replaced have left the cluster. Two damaged volumes may need each other
 /// for ever, so one of them becomes readable again first.
 pub(crate) async fn finish(cluster: &Arc<Cluster>) {
