@@ -32,8 +32,7 @@ impl State {
                 return blockers;
             }
         }
-        let holders = entry.holders.iter().filter(|holder| holder.keeps_out(txn, mode));
-        blockers.extend(holders.map(|holder| holder.txn));
+        blockers.extend(entry.holders.blockers(txn, mode));
         blockers
     }
 

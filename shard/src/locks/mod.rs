@@ -23,6 +23,7 @@
 
 mod beside;
 mod cycles;
+mod holders;
 mod lent;
 mod passing;
 mod state;

@@ -14,7 +14,7 @@ impl State {
         let Some(place) = self.waiting.get(&txn) else { return false };
         let Some(entry) = self.keys.get(&place.key) else { return false };
         let waiter = entry.queue.iter().find(|waiter| waiter.ticket == place.ticket);
-        waiter.is_some_and(|waiter| !entry.holders.iter().any(|holder| holder.conflicts(txn, waiter.mode)))
+        waiter.is_some_and(|waiter| !entry.holders.conflict(txn, waiter.mode))
     }
 
     /// Grants what a transaction [may have](Self::may_pass) without waiting.

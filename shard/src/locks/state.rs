@@ -13,7 +13,11 @@ use proto::{TxnId, kv::LockMode, table_part};
 use smallvec::SmallVec;
 use tokio::{sync::oneshot, time::Instant};
 
-use super::{Mode, beside::Standstill};
+use super::{
+    Mode,
+    beside::Standstill,
+    holders::{Holder, Holders},
+};
 
 #[derive(Default)]
 pub(super) struct State {
@@ -42,26 +46,9 @@ impl Default for Tenure {
     }
 }
 
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Holder {
-    pub(super) txn: TxnId,
-    pub(super) mode: Mode,
-    pub(super) tenure: Tenure,
-}
-
-impl Holder {
-    pub(super) fn keeps_out(&self, txn: TxnId, mode: Mode) -> bool {
-        self.txn != txn && self.mode.keeps_out(mode)
-    }
-
-    pub(super) fn conflicts(&self, txn: TxnId, mode: Mode) -> bool {
-        self.txn != txn && self.mode.conflicts(mode)
-    }
-}
-
 #[derive(Default)]
 pub(super) struct Entry {
-    pub(super) holders: SmallVec<[Holder; 1]>,
+    pub(super) holders: Holders,
     pub(super) queue: VecDeque<Waiter>,
     /// Since the entry was made, a holder has had the mode that deleting the row takes.
     pub(super) had_key_writer: bool,
@@ -74,23 +61,11 @@ impl Entry {
             return false;
         }
         self.had_key_writer |= mode == LockMode::Update.into();
-        let known = self.holder_mut(txn);
-        let is_new = known.is_none();
-        match known {
-            Some(held) => held.mode = held.mode.with(mode),
-            None => self.holders.push(Holder { txn, mode, tenure }),
-        }
-        let compatible = |a: &Holder| self.holders.iter().all(|b| !b.conflicts(a.txn, a.mode));
-        debug_assert!(self.holders.iter().all(compatible), "the holders of a key do not conflict");
-        is_new
-    }
-
-    pub(super) fn holder(&self, txn: TxnId) -> Option<&Holder> {
-        self.holders.iter().find(|holder| holder.txn == txn)
-    }
-
-    pub(super) fn holder_mut(&mut self, txn: TxnId) -> Option<&mut Holder> {
-        self.holders.iter_mut().find(|holder| holder.txn == txn)
+        let known = self.holders.remove(txn);
+        let holder = known.map_or(Holder { txn, mode, tenure }, |held| Holder { mode: held.mode.with(mode), ..held });
+        debug_assert!(!self.holders.conflict(txn, holder.mode), "the holders of a key do not conflict");
+        self.holders.insert(holder);
+        known.is_none()
     }
 }
 
@@ -140,7 +115,7 @@ pub(super) enum Answer {
 impl State {
     pub(super) fn request(&mut self, txn: TxnId, key: &Bytes, mode: Mode, may_wait: bool) -> Answer {
         let entry = self.keys.entry(key.clone()).or_default();
-        let held = entry.holder(txn).map(|held| held.mode);
+        let held = entry.holders.get(txn).map(|held| held.mode);
         if held.is_some_and(|held| held.covers(mode)) {
             return Answer::Granted;
         }
@@ -153,7 +128,7 @@ impl State {
             (Some(_), _) | (_, Mode::PROBE) => (mode, 0),
             (None, _) => (mode, entry.queue.len()),
         };
-        let blocked_by_holder = entry.holders.iter().any(|other| other.keeps_out(txn, mode));
+        let blocked_by_holder = entry.holders.keep_out(txn, mode);
         let behind = || !mode.skips_queue() && entry.queue.range(..place).any(|waiter| waiter.mode.precedes(mode));
         if blocked_by_holder || behind() {
             return if may_wait { self.queue(txn, key, mode, place) } else { Answer::Busy };
@@ -196,8 +171,8 @@ impl State {
         tenures
     }
 
-    pub(super) fn holder(&self, txn: TxnId, key: &[u8]) -> Option<&Holder> {
-        self.keys.get(key)?.holder(txn)
+    pub(super) fn holder(&self, txn: TxnId, key: &[u8]) -> Option<Holder> {
+        self.keys.get(key)?.holders.get(txn)
     }
 
     /// Locks keys that nobody has locked or waits for, without noting whose they are, and shares their tables for good. Answers
@@ -263,13 +238,14 @@ impl State {
     /// Makes a transaction's lock no stronger than `mode`.
     pub(super) fn weaken(&mut self, txn: TxnId, key: &Bytes, mode: Mode) {
         let Some(entry) = self.keys.get_mut(key) else { return };
-        if let Some(Holder { mode: held, .. }) = entry.holder_mut(txn) {
-            *held = match (*held, mode) {
+        entry.holders.update(txn, |holder| {
+            let mode = match (holder.mode, mode) {
                 (Mode::Object(held), Mode::Object(kept)) => Mode::Object(held.without(held.without(kept))),
                 (held, _) if held.covers(mode) => mode,
                 (held, _) => held,
             };
-        }
+            Holder { mode, ..holder }
+        });
         self.grant_next(key);
     }
 
@@ -279,8 +255,8 @@ impl State {
             return;
         }
         let Some(entry) = self.keys.get_mut(key) else { return };
-        let Some(holder) = entry.holder_mut(from) else { return };
-        holder.txn = new_owner;
+        let Some(Holder { mode, tenure, .. }) = entry.holders.remove(from) else { return };
+        entry.add(new_owner, mode, tenure);
         if let Some(held) = self.held.get_mut(&from) {
             held.retain(|held| held != key);
         }
@@ -296,7 +272,7 @@ impl State {
 
     pub(super) fn drop_holder(&mut self, txn: TxnId, key: &Bytes) {
         let Some(entry) = self.keys.get_mut(key) else { return };
-        entry.holders.retain(|holder| holder.txn != txn);
+        entry.holders.remove(txn);
         if !entry.queue.is_empty() {
             self.grant_next(key);
         } else if entry.holders.is_empty() {
@@ -310,8 +286,7 @@ impl State {
         loop {
             let Some(entry) = self.keys.get_mut(key) else { return };
             while let Some(Waiter { txn, mode, .. }) = entry.queue.get(at)
-                && (passed.iter().any(|earlier| earlier.precedes(*mode))
-                    || entry.holders.iter().any(|holder| holder.keeps_out(*txn, *mode)))
+                && (passed.iter().any(|earlier| earlier.precedes(*mode)) || entry.holders.keep_out(*txn, *mode))
             {
                 if !passed.contains(mode) {
                     passed.push(*mode);

@@ -15,7 +15,7 @@ use tokio::{sync::oneshot, time::Instant};
 
 use super::{
     Mode,
-    state::{Answer, Holder, IntentWait, Place, State, Tenure, Verdict},
+    state::{Answer, IntentWait, Place, State, Tenure, Verdict},
 };
 
 /// All locks of a node.
@@ -54,7 +54,7 @@ impl LockTable {
     pub(crate) fn add_transferred(&self, txn: TxnId, key: &Bytes, mode: Mode) -> bool {
         let state = &mut *self.state.lock();
         let entry = state.keys.entry(key.clone()).or_default();
-        let is_free = entry.holders.iter().all(|other| !other.conflicts(txn, mode));
+        let is_free = !entry.holders.conflict(txn, mode);
         if is_free && entry.add(txn, mode, state.tenure) {
             state.held.entry(txn).or_default().push(key.clone());
         }
@@ -150,8 +150,8 @@ impl LockTable {
     /// How many of the first keys other transactions hold against a mode.
     pub(crate) fn count_locked(&self, txn: TxnId, keys: &[Bytes], mode: LockMode) -> usize {
         let state = self.state.lock();
-        let keeps_out = |holder: &Holder| holder.keeps_out(txn, mode.into());
-        keys.iter().map_while(|key| state.keys.get(key)).take_while(|entry| entry.holders.iter().any(keeps_out)).count()
+        let entries = keys.iter().map_while(|key| state.keys.get(key));
+        entries.take_while(|entry| entry.holders.keep_out(txn, mode.into())).count()
     }
 
     /// For one who has waited for a row and holds it now: whether a holder before may have deleted it.
@@ -323,7 +323,7 @@ impl LockTable {
     pub(crate) fn is_table_locked_against(&self, txn: TxnId, key: &[u8], wanted: LockMode) -> bool {
         let state = self.state.lock();
         let entry = state.keys.get(table_part(key));
-        entry.is_some_and(|entry| entry.holders.iter().any(|holder| holder.conflicts(txn, wanted.table_mode().into())))
+        entry.is_some_and(|entry| entry.holders.conflict(txn, wanted.table_mode().into()))
     }
 
     /// How many requests wait for keys of a span.

@@ -12,6 +12,7 @@ use storage::Span;
 
 use super::{
     Mode,
+    holders::Holder,
     state::{Answer, Tenure},
     table::LockTable,
 };
@@ -28,7 +29,7 @@ impl LockTable {
     pub(crate) fn export(&self, span: &Span, bytes_max: usize) -> Exported {
         let mut by_txn: BTreeMap<TxnId, kv::HeldLocks> = BTreeMap::new();
         for (key, entry) in self.state.lock().keys.iter().filter(|(key, _)| concerns(span, key)) {
-            for held in &entry.holders {
+            for held in entry.holders.iter() {
                 let (txn, mode, tenure) = (held.txn.0, held.mode.code(), held.tenure.0);
                 by_txn.entry(held.txn).or_default().locks.push(kv::HeldLock { key: key.clone(), txn, mode, tenure });
             }
@@ -68,9 +69,9 @@ impl LockTable {
             return;
         }
         if matches!(state.request(txn, key, mode, false), Answer::Granted)
-            && let Some((tenure, held)) = tenure.zip(state.keys.get_mut(key).and_then(|entry| entry.holder_mut(txn)))
+            && let Some((tenure, entry)) = tenure.zip(state.keys.get_mut(key))
         {
-            held.tenure = tenure;
+            entry.holders.update(txn, |held| Holder { tenure, ..held });
         }
     }
 }
