@@ -5,7 +5,7 @@ use std::{
     os::fd::OwnedFd,
     sync::{
         Arc, OnceLock,
-        atomic::{AtomicU8, AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering},
     },
     task::Context,
 };
@@ -50,6 +50,8 @@ pub(crate) struct Control {
     liveness: Mutex<Option<Liveness>>,
     /// Pieces of work begun and ended: odd while one runs. Written by the connection's task only.
     work: AtomicU64,
+    /// The work waits, and its task will be woken if the client goes. So the monitor need not look.
+    is_watching: AtomicBool,
     /// The socket, for the monitor to look at.
     socket: Option<OwnedFd>,
     /// Whether it serves another listener of this process.
@@ -118,6 +120,12 @@ impl Control {
     #[inline]
     pub(crate) fn mark_idle(&self) {
         self.work.store((self.work.load(Ordering::Relaxed) | 1).wrapping_add(1), Ordering::Relaxed);
+    }
+
+    /// Whether the connection's task waits for its socket beside its work.
+    #[inline]
+    pub(crate) fn set_watching(&self, is_watching: bool) {
+        self.is_watching.store(is_watching, Ordering::Relaxed);
     }
 
     /// The number of the piece of work that runs, if one does.
@@ -190,6 +198,7 @@ impl Registry {
             notices: OnceLock::new(),
             liveness: Mutex::default(),
             work: AtomicU64::new(0),
+            is_watching: AtomicBool::new(false),
             socket,
             is_relayed,
         });
@@ -226,6 +235,9 @@ impl Registry {
             if control.order() == Order::Terminate {
                 // The work may have begun after it was cancelled.
                 control.cancel();
+            }
+            if control.is_watching.load(Ordering::Relaxed) {
+                continue;
             }
             if before.get(&control.pid) == Some(&work) && control.is_hung_up() {
                 control.give(Order::Terminate);

@@ -125,6 +125,7 @@ pub(super) async fn watch<T>(
 ) -> Result<T, End> {
     control.mark_busy();
     let end = poll_fn(|cx| {
+        control.set_watching(false);
         if let Poll::Ready(done) = work.as_mut().poll(cx) {
             return Poll::Ready(Ok(done));
         }
@@ -179,7 +180,10 @@ fn poll_end(socket: &mut Socket, control: &Control, cx: &mut Context<'_>) -> Pol
         match socket.poll_fill(cx, 0) {
             Poll::Ready(Ok(())) => {}
             Poll::Ready(Err(error)) => return Poll::Ready(error.into()),
-            Poll::Pending => return Poll::Pending,
+            Poll::Pending => {
+                control.set_watching(true);
+                return Poll::Pending;
+            }
         }
     }
     // Too much is there already to read on until the end of the stream would show: the monitor sees it.
