@@ -65,7 +65,8 @@ pub(crate) fn note(is_computing: bool) {
 /// Marks this thread as having handed its worker over, for as long as it lives.
 ///
 /// Its waits then hold up nobody. If they counted, a stall would keep itself up: it gives each poll a thread, and the more threads
-/// there are, the longer each waits for a processor or a mutex.
+/// there are, the longer each waits for a processor or a mutex. The same goes for its time in the kernel, since each new thread
+/// first faults in its stack and its heap.
 pub(crate) struct HandedOver {
     was_before: bool,
 }
@@ -95,25 +96,27 @@ impl Watched {
             self.seen = (step % 2 == 1).then_some(Seen { step, since: now, ticks: None });
             return false;
         };
-        let ticks = self.statistics.as_ref().and_then(|file| ticks_of(&std::fs::read_to_string(file).ok()?));
-        let goes_by_clock = ticks.is_none() || !progress.is_handed_over.load(Ordering::Relaxed);
+        let has_worker = !progress.is_handed_over.load(Ordering::Relaxed);
+        let times = self.statistics.as_ref().and_then(|file| ticks_of(&std::fs::read_to_string(file).ok()?));
+        let ticks = times.map(|(user, kernel)| if has_worker { user + kernel } else { user });
+        let goes_by_clock = ticks.is_none() || has_worker;
         (goes_by_clock && now - seen.since >= STUCK_TIME)
             || ticks.is_some_and(|ticks| ticks >= *seen.ticks.get_or_insert(ticks) + STUCK_TICKS)
     }
 }
 
 /// The time in user and in kernel mode. The thread's name, in parentheses, may have spaces.
-fn ticks_of(statistics: &str) -> Option<u64> {
+fn ticks_of(statistics: &str) -> Option<(u64, u64)> {
     let mut fields = statistics.rsplit_once(") ")?.1.split(' ').skip(11).map(|field| field.parse::<u64>().ok());
-    Some(fields.next()?? + fields.next()??)
+    Some((fields.next()??, fields.next()??))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn statistics(user: u64) -> String {
-        format!("7 (a) b) R 1 1 1 0 -1 64 9 0 0 0 {user} 3 0 0 20 0")
+    fn statistics(user: u64, kernel: u64) -> String {
+        format!("7 (a) b) R 1 1 1 0 -1 64 9 0 0 0 {user} {kernel} 0 0 20 0")
     }
 
     #[test]
@@ -123,7 +126,7 @@ mod tests {
         let mut thread = Watched { progress: Arc::downgrade(&progress), statistics: Some(file.clone()), seen: None };
         let mut look = |now_at: u64, user: u64, milliseconds: u64| {
             progress.step.store(now_at, Ordering::Relaxed);
-            std::fs::write(&file, statistics(user)).expect("a file");
+            std::fs::write(&file, statistics(user, 3)).expect("a file");
             thread.is_stuck(began + Duration::from_millis(milliseconds))
         };
         assert_eq!([look(1, 10, 0), look(1, 10, 5), look(1, 11, 200), look(1, 12, 205)], [false, false, false, true]);
@@ -134,6 +137,15 @@ mod tests {
             [look(5, 60, 2005), look(5, 60, 2010), look(5, 61, 9000), look(5, 62, 9005)],
             [false, false, false, true]
         );
+        for (step, is_handed_over) in [(7, true), (9, false)] {
+            progress.step.store(step, Ordering::Relaxed);
+            progress.is_handed_over.store(is_handed_over, Ordering::Relaxed);
+            let looks = [0, 0, 2].map(|kernel| {
+                std::fs::write(&file, statistics(70, kernel)).expect("a file");
+                thread.is_stuck(began)
+            });
+            assert_eq!(looks, [false, false, !is_handed_over]);
+        }
         std::fs::remove_file(file).expect("the file is there");
     }
 }

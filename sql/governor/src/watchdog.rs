@@ -96,7 +96,11 @@ pub fn start(workers: Handle, processors: usize) -> io::Result<Watchdog> {
         let mut pressure = PressureMonitor::default();
         while !stopped.load(Ordering::Relaxed) {
             interrupt::check_soon();
+            let was_stalled = is_stalled();
             guard.look(Instant::now());
+            if is_stalled() && !was_stalled {
+                tracing::debug!("a statement computes without a checkpoint, so each poll leaves its worker");
+            }
             pressure.look(Instant::now());
             thread::park_timeout(if scheduler::tick() || is_overloaded() || is_stalled() {
                 scheduler::SLICE
