@@ -28,8 +28,14 @@ impl Transport for NearAndFar {
         self.far.known()
     }
 
-    fn call<'a>(&'a self, node: NodeId, request: kv::Request) -> BoxFuture<'a, kv::Response> {
-        if node == self.far.own() { self.near.call(node, request) } else { self.far.call(node, request) }
+    fn call<'a>(&'a self, node: NodeId, mut request: kv::Request) -> BoxFuture<'a, kv::Response> {
+        if node == self.far.own() {
+            return self.near.call(node, request);
+        }
+        if let Some(header) = &mut request.header {
+            header.share = governor::current_share();
+        }
+        self.far.call(node, request)
     }
 }
 

@@ -42,7 +42,9 @@ async fn objection(engine: Option<Engine>) -> Option<Outcome> {
 
 impl rpc::Service for Served {
     fn request(&self, _from: NodeId, request: Request) -> BoxFuture<'static, Response> {
-        governor::note_remote_request();
+        if let Some(share) = request.header.as_ref().and_then(|header| header.share) {
+            governor::note_remote_request(share);
+        }
         self.hub.request(request)
     }
 

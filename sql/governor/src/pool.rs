@@ -11,7 +11,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use proto::kv::{PoolLimits, Workload};
+use proto::kv::{CpuShare, PoolLimits, Workload};
 use tokio::sync::Notify;
 
 use crate::{Meter, WaitEvent};
@@ -55,6 +55,17 @@ impl Pool {
             pools.insert(id, Arc::downgrade(&pool));
             pool
         })
+    }
+
+    /// The same, with the weight that it has from now on.
+    pub(crate) fn weighted(id: PoolId, weight: u32) -> Arc<Self> {
+        let pool = Self::named(id);
+        pool.weight.store(weight.max(1), Ordering::Relaxed);
+        pool
+    }
+
+    pub(crate) fn cpu_share(&self) -> CpuShare {
+        CpuShare { role: self.id.0, database: self.id.1, weight: self.weight.load(Ordering::Relaxed) }
     }
 
     /// Those that somebody uses.
@@ -134,8 +145,7 @@ impl Membership {
     pub(crate) fn new(workload: Workload) -> Self {
         let weighted = workload.pools.iter().find_map(|pool| Some(((pool.role, pool.database), pool.cpu_weight?)));
         let (id, weight) = weighted.unwrap_or(((workload.role, 0), DEFAULT_WEIGHT));
-        let share = Pool::named(id);
-        share.weight.store(weight.max(1), Ordering::Relaxed);
+        let share = Pool::weighted(id, weight);
         let pools = workload.pools.iter().map(|limits| Pool::named((limits.role, limits.database))).collect();
         Self { workload, pools, share }
     }

@@ -14,6 +14,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use proto::kv::CpuShare;
 use sql_error::SqlResult;
 
 use crate::{
@@ -106,6 +107,12 @@ pub async fn scope<F: Future + Unpin>(meter: Arc<Meter>, mut work: F) -> F::Outp
 /// The meter of the work that runs on this thread.
 pub fn current() -> Option<Arc<Meter>> {
     with(|running| Arc::clone(&running.meter))
+}
+
+/// The share of the processors that it uses, for its requests to other nodes.
+#[inline]
+pub fn current_share() -> Option<CpuShare> {
+    with(|running| running.meter.membership.load().share.cpu_share())
 }
 
 /// What a task takes over from the work that starts it.

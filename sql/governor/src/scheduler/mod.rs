@@ -5,7 +5,7 @@ mod policy;
 use std::{
     sync::{
         Arc, OnceLock,
-        atomic::{AtomicBool, AtomicU32, Ordering},
+        atomic::{AtomicBool, Ordering},
     },
     task::{Poll, Waker},
     thread::Thread,
@@ -15,11 +15,12 @@ use std::{
 use parking_lot::Mutex;
 use sql_error::SqlResult;
 
-use self::policy::{Grant, Observed, Rank, State};
+use self::policy::{Grant, Rank, State};
 use crate::{
     Meter, WaitEvent, Waiting,
+    idle_time::IdleTime,
     pool::{Pool, PoolId},
-    run_queue::RunQueue,
+    remote,
 };
 
 /// How long a permit is good: a change of threads costs about a hundredth of this.
@@ -29,13 +30,12 @@ const CANCEL_INTERVAL: Duration = Duration::from_millis(100);
 
 static SCHEDULER: OnceLock<Scheduler> = OnceLock::new();
 static IS_CONTENDED: AtomicBool = AtomicBool::new(false);
-static REMOTE_REQUESTS: AtomicU32 = AtomicU32::new(0);
 
 struct Scheduler {
     state: Mutex<State>,
     /// The thread that calls [`tick`].
     ticker: Thread,
-    run_queue: Option<RunQueue>,
+    idle_time: Option<Mutex<IdleTime>>,
 }
 
 impl Scheduler {
@@ -52,29 +52,21 @@ impl Scheduler {
 /// From now on long computations take turns on so many processors.
 pub(crate) fn start(processors: usize, ticker: Thread) {
     let state = Mutex::new(State::new(processors.max(1), Instant::now()));
-    SCHEDULER.get_or_init(|| Scheduler { state, ticker, run_queue: RunQueue::open() });
+    SCHEDULER.get_or_init(|| Scheduler { state, ticker, idle_time: IdleTime::open().map(Mutex::new) });
 }
 
 /// Refills the buckets. Answers whether the next tick is due after a slice; otherwise the ticker is unparked once one is.
 pub(crate) fn tick() -> bool {
     let Some(scheduler) = SCHEDULER.get() else { return false };
-    let pools = Pool::all();
-    let observed = Observed {
-        remote_requests: REMOTE_REQUESTS.swap(0, Ordering::Relaxed),
-        idle_processors: scheduler.run_queue.as_ref().and_then(RunQueue::idle_processors),
-    };
+    let mut pools = remote::bill();
+    pools.extend(Pool::all());
+    let idle_processors = scheduler.idle_time.as_ref().map(|idle| idle.lock().processors(Instant::now()));
     scheduler.change(|state| {
         state.open_accounts(&pools);
         drop(pools);
-        IS_CONTENDED.store(state.tick(Instant::now(), observed), Ordering::Relaxed);
+        IS_CONTENDED.store(state.tick(Instant::now(), idle_processors), Ordering::Relaxed);
         !state.is_dormant
     })
-}
-
-/// Another node has asked for a read or a write by key.
-#[inline]
-pub fn note_remote_request() {
-    REMOTE_REQUESTS.fetch_add(1, Ordering::Relaxed);
 }
 
 /// How many wait for a permit.

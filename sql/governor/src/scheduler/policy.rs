@@ -4,6 +4,9 @@
 //! threads to set against the workers. Each pool has a token bucket that fills at the rate of its [share](crate::shares), and
 //! that all its work empties, also short statements, which need no permit while the bucket is not empty.
 //!
+//! Raft, the kernel and other programs take processors, too. A heavy pool would get its share of all of them and leave that loss to the
+//! others. So its share is one of the *available* processors: those that the pools use, and those that are idle.
+//!
 //! # Invariant
 //! Nobody waits for good: a permit that is not given back expires, a debt is bounded, and a waiter's rank rises with time.
 
@@ -32,7 +35,7 @@ const DEMOTION_MAX: Duration = Duration::from_secs(1);
 /// Until it has computed so long, a statement keeps the rank of its first request. Were it to go to the back after each slice, all
 /// statements of a pool would be under way at once, each with its memory and its thread.
 const SENIORITY: Duration = SLICE.saturating_mul(5);
-/// Waiters for each processor from which on long computations leave room for the machine's other threads. One query has fewer.
+/// Waiters for each processor that are a crowd. One query has fewer.
 const CROWD_OF_PROCESSOR: usize = 8;
 
 /// A pool that does not wait is taken to need so many times what it uses. Its statements also cause work that no meter sees, in
@@ -41,8 +44,8 @@ const HEADROOM: f64 = 5.0;
 /// The part of the processors that a pool is taken to need at least, while it has done anything of late. One that is starved uses too
 /// little to show what it needs.
 const DEMAND_MIN: f64 = 0.125;
-/// What a request of another node counts as. It names no role and never waits, so long computations leave room for all of them.
-const REMOTE_REQUEST_SECONDS: f64 = 50e-6;
+/// The part of the processors that counts as available however little other programs leave of the machine.
+const AVAILABLE_MIN: f64 = 0.25;
 /// Seconds over which use is averaged.
 const AVERAGED_SECONDS: f64 = 0.2;
 /// The average use, in processors, below which a pool without sessions is forgotten.
@@ -53,24 +56,12 @@ const NEARLY_ALL: f64 = 0.95;
 const BURST_SECONDS: f64 = 0.05;
 const DEBT_SECONDS: f64 = 0.2;
 
-/// What has been seen of the processors' other users since the last tick.
-#[derive(Clone, Copy, Default)]
-pub(super) struct Observed {
-    pub(super) remote_requests: u32,
-    /// See [`RunQueue::idle_processors`].
-    pub(super) idle_processors: Option<f64>,
-}
-
 pub(super) struct State {
     processors: usize,
     accounts: BTreeMap<PoolId, Account>,
     /// Tickets so far.
     issued: u64,
     ticked: Instant,
-    /// The average use by requests of other nodes, in processors.
-    remote_rate: f64,
-    /// The average of the machine's processors that other threads leave to long computations, up to those of the node.
-    left_by_others: f64,
     /// The next tick is far off.
     pub(super) is_dormant: bool,
     /// Tasks that have got a permit and do not know it yet.
@@ -132,6 +123,13 @@ impl Account {
         !self.waiting.is_empty() || self.pool.is_throttled.load(Ordering::Relaxed)
     }
 
+    /// Whether it would use whatever it gets: it has a long computation, or a crowd.
+    fn is_heavy(&self, processors: usize) -> bool {
+        self.waiting.len() >= CROWD_OF_PROCESSOR * processors
+            || self.running.values().any(|(_, is_long)| *is_long)
+            || self.waiting.values().any(|grant| grant.is_long)
+    }
+
     /// `rival_weight` is the highest among the pools that are held back.
     fn claim(&self, processors: f64, rival_weight: Option<f64>) -> Claim {
         if self.is_held_back() {
@@ -157,16 +155,7 @@ impl Account {
 
 impl State {
     pub(super) fn new(processors: usize, now: Instant) -> Self {
-        Self {
-            processors,
-            accounts: BTreeMap::new(),
-            issued: 0,
-            ticked: now,
-            remote_rate: 0.0,
-            left_by_others: processors as f64,
-            is_dormant: true,
-            granted: Vec::new(),
-        }
+        Self { processors, accounts: BTreeMap::new(), issued: 0, ticked: now, is_dormant: true, granted: Vec::new() }
     }
 
     fn account(&mut self, pool: &Arc<Pool>) -> &mut Account {
@@ -211,31 +200,12 @@ impl State {
         self.backlog() >= CROWD_OF_PROCESSOR * self.processors
     }
 
-    fn long_holders(&self) -> usize {
-        self.accounts.values().flat_map(|account| account.running.values()).filter(|(_, is_long)| *is_long).count()
-    }
-
-    /// How many long computations may run: on what the requests of other nodes and the machine's other threads leave, and on half of
-    /// the processors in any case.
-    fn long_permits(&self) -> usize {
-        let processors = self.processors as f64;
-        let mut left = processors - HEADROOM * self.remote_rate;
-        if self.has_crowd() {
-            left = left.min(self.left_by_others.round());
-        }
-        if left > NEARLY_ALL * processors { usize::MAX } else { (left.max(processors / 2.0) as usize).max(1) }
-    }
-
     /// Grants as many permits as may be out, each to the pool that has the fewest.
     fn dispatch(&mut self, now: Instant) {
         let running: usize = self.accounts.values().map(|account| account.running.len()).sum();
         for _ in running..PERMITS_OF_PROCESSOR * self.processors {
-            let takes_long = self.long_holders() < self.long_permits();
             let ready = self.accounts.values_mut().filter(|account| account.may_run_more());
-            let firsts = ready.filter_map(|account| {
-                let (rank, grant) = account.waiting.first_key_value()?;
-                (takes_long || !grant.is_long).then_some(*rank).map(|rank| (rank, account))
-            });
+            let firsts = ready.filter_map(|account| Some((*account.waiting.first_key_value()?.0, account)));
             let Some((rank, account)) = firsts.min_by_key(|(rank, account)| (account.running.len(), *rank)) else {
                 return;
             };
@@ -248,8 +218,9 @@ impl State {
         }
     }
 
-    /// Divides the processors anew, and answers whether they are contended: by several pools, or by a crowd of one.
-    pub(super) fn tick(&mut self, now: Instant, observed: Observed) -> bool {
+    /// Divides the processors anew, and answers whether they are contended: by several pools, or by a crowd of one. The idle ones are
+    /// those of the whole machine, if the system tells them.
+    pub(super) fn tick(&mut self, now: Instant, idle_processors: Option<f64>) -> bool {
         let seconds = (now - std::mem::replace(&mut self.ticked, now)).as_secs_f64();
         let processors = self.processors as f64;
         let averaged = |rate: f64, used: f64| (rate * AVERAGED_SECONDS + used) / (AVERAGED_SECONDS + seconds);
@@ -259,18 +230,20 @@ impl State {
             account.rate = averaged(account.rate, std::mem::take(&mut account.used));
             account.running.retain(|_, (granted, _)| now - *granted < EXPIRY);
         }
-        self.remote_rate = averaged(self.remote_rate, f64::from(observed.remote_requests) * REMOTE_REQUEST_SECONDS);
-        let left = observed.idle_processors.map_or(processors, |idle| idle + self.long_holders() as f64);
-        self.left_by_others = averaged(self.left_by_others, left.clamp(0.0, processors) * seconds);
         let rivals = self.accounts.values().filter(|account| account.is_held_back());
         let rival_weight = rivals.map(Account::weight).reduce(f64::max);
         let claims: Vec<Claim> =
             self.accounts.values().map(|account| account.claim(processors, rival_weight)).collect();
         let busy = claims.iter().filter(|claim| claim.demand > (1.0 - NEARLY_ALL) * processors).count();
-        let shares = Shares::new(processors, claims);
+        let used = self.accounts.values().map(|account| account.rate).sum::<f64>();
+        let available =
+            idle_processors.map_or(processors, |idle| used + idle).clamp(AVAILABLE_MIN * processors, processors);
+        let (of_all, of_available) = (Shares::new(processors, claims.clone()), Shares::new(available, claims));
         for account in self.accounts.values_mut() {
-            let entitlement = shares.entitlement(account.claim(processors, rival_weight));
-            account.refill(Some(entitlement).filter(|own| *own < NEARLY_ALL * processors), seconds);
+            let claim = account.claim(processors, rival_weight);
+            let share = Some(of_all.entitlement(claim)).filter(|share| *share < NEARLY_ALL * processors);
+            let is_narrowed = share.is_some() && account.is_heavy(self.processors);
+            account.refill(if is_narrowed { Some(of_available.entitlement(claim)) } else { share }, seconds);
         }
         self.dispatch(now);
         let is_in_use = |account: &Account| !(account.running.is_empty() && account.waiting.is_empty());
@@ -290,14 +263,13 @@ mod tests {
     struct Model {
         state: State,
         now: Instant,
-        /// In each slice.
-        observed: Observed,
+        idle_processors: Option<f64>,
     }
 
     impl Model {
         fn new() -> Self {
             let now = Instant::now();
-            Self { state: State::new(2, now), now, observed: Observed::default() }
+            Self { state: State::new(2, now), now, idle_processors: None }
         }
 
         fn ask(&mut self, pool: &Arc<Pool>, used: Duration) -> (Rank, Arc<Grant>) {
@@ -315,15 +287,13 @@ mod tests {
                     self.ask(pool, DEMOTION_MAX);
                 }
             }
-            self.state.tick(self.now, self.observed);
+            self.state.tick(self.now, self.idle_processors);
             held.map(|numbers| numbers.len())
         }
     }
 
     fn pool(role: u32, weight: u32) -> Arc<Pool> {
-        let pool = Pool::named((role, 0));
-        pool.weight.store(weight, Ordering::Relaxed);
-        pool
+        Pool::weighted((role, 0), weight)
     }
 
     fn is_granted(grant: &Grant) -> bool {
@@ -369,31 +339,25 @@ mod tests {
             model.state.account(&long).entitlement.is_some()
         });
         assert_eq!(has_limit, [false, true, false]);
-        assert!(model.state.tick(model.now, Observed::default()), "a crowd leaves the workers early");
+        assert!(model.state.tick(model.now, None), "a crowd leaves the workers early");
     }
 
     #[test]
-    fn long_computations_leave_room_for_the_requests_of_other_nodes() {
-        let (mut model, long) = (Model::new(), pool(6, 100));
-        (0..200).for_each(|_| drop(model.ask(&long, DEMOTION_MAX)));
-        let running = [100, 0].map(|requests| {
-            model.observed.remote_requests = requests;
-            (0..400).fold(0, |_, _| model.slice([&long])[0])
-        });
-        assert_eq!(running, [1, 2 * PERMITS_OF_PROCESSOR]);
-    }
-
-    #[test]
-    fn a_crowd_leaves_room_for_the_other_threads_of_the_machine_and_one_query_does_not() {
-        let running = [(200, 3.0), (200, 0.2), (6, 3.0)].map(|(computations, others)| {
-            let (mut model, long) = (Model::new(), pool(7, 100));
-            (0..computations).for_each(|_| drop(model.ask(&long, DEMOTION_MAX)));
-            (0..400).fold(0, |_, _| {
-                model.observed.idle_processors = Some(2.0 - others - model.state.long_holders() as f64);
-                model.slice([&long])[0]
-            })
-        });
-        assert_eq!(running, [1, 2 * PERMITS_OF_PROCESSOR, 2 * PERMITS_OF_PROCESSOR]);
+    fn a_heavy_pool_shares_what_others_leave_of_the_machine_and_only_if_it_has_a_rival() {
+        // The processors that other programs take and that the light pool uses, and the hundredths that the heavy one gets.
+        for (others, light_rate, expected) in [(0.0, 0.5, 100), (0.8, 0.5, 60), (2.0, 0.1, 25), (2.0, 0.0, 400)] {
+            let (mut model, heavy, light) = (Model::new(), pool(7, 100), pool(11, 100));
+            (0..200).for_each(|_| drop(model.ask(&heavy, DEMOTION_MAX)));
+            let mut slice = || {
+                light.unbilled.fetch_add((light_rate * SLICE.as_nanos() as f64) as i64, Ordering::Relaxed);
+                let left: f64 = 2.0 - others - light_rate - model.state.account(&heavy).rate;
+                model.idle_processors = Some(left.max(0.0));
+                model.slice([&heavy, &light])[0]
+            };
+            let hundredths = (0..3000).map(|_| slice()).skip(2000).sum::<usize>() / 10;
+            assert!(hundredths.abs_diff(expected) < 5, "{hundredths} beside {others} and {light_rate}");
+            assert!(!light.is_throttled.load(Ordering::Relaxed));
+        }
     }
 
     #[test]
@@ -417,7 +381,7 @@ mod tests {
         let (_, young) = model.ask(&pool, SLICE);
         model.state.leave(pool.id, old[0].0, model.now);
         assert!(is_granted(&young) && !is_granted(&old[4].1));
-        model.state.tick(model.now + EXPIRY, Observed::default());
+        model.state.tick(model.now + EXPIRY, None);
         assert!(old.iter().all(|(_, grant)| is_granted(grant)));
     }
 }
