@@ -10,6 +10,7 @@
 #![expect(clippy::disallowed_methods, reason = "processor time is real time, and no simulation runs under a meter")]
 
 mod cancellation;
+mod guarantee;
 mod handover;
 pub mod heap;
 mod idle_time;

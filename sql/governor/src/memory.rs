@@ -2,13 +2,16 @@
 //!
 //! Operators count what they keep. For all else the allocator's count is the backstop: work fails at a checkpoint once it has
 //! several times what the node has left. So the largest statement fails first, and some room stays for the others.
+//! Many statements together can take that room, too, so each pool has a [guarantee](crate::guarantee).
 
 use std::sync::{Arc, atomic::Ordering};
 
 use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::{
-    Meter, current, heap,
+    Meter, current,
+    guarantee::Guaranteed,
+    heap,
     pool::{Membership, Pool},
     resident, running,
 };
@@ -19,6 +22,8 @@ const TIMES_WHAT_IS_LEFT: usize = 4;
 const LARGE_PART: usize = 8;
 /// What a statement may allocate in any case, so that one can still look at a full node, and end transactions there.
 const ALLOWANCE_BYTES: usize = 1 << 20;
+/// Beyond that, each pool is guaranteed one part in so many of the heap.
+const GUARANTEED_PART: usize = 32;
 
 fn megabytes(bytes: usize) -> usize {
     bytes.div_ceil(1 << 20)
@@ -45,6 +50,20 @@ fn check_node(own: usize, more: usize) -> SqlResult<()> {
     }
     let detail = format!("The session needs {} MB, and the node has {} MB left.", megabytes(needed), megabytes(left));
     Err(out_of_memory(detail, "The server's --memory sets the memory of a node."))
+}
+
+/// Whether the pool's guarantee has room for work that has been refused so many bytes.
+fn is_guaranteed(bytes: usize, meter: &Meter, taken: &mut Guaranteed) -> bool {
+    taken.cover(bytes, &meter.membership.load().share, heap::limit() / GUARANTEED_PART)
+}
+
+/// Fails if a transaction that has grown by so many bytes may not allocate `more`.
+fn check_growth(meter: &Meter, growth: usize, more: usize) -> SqlResult<()> {
+    let own = growth.min(heap::total());
+    match check_node(own, more) {
+        Err(_) if is_guaranteed(own.saturating_add(more), meter, &mut meter.guaranteed.lock()) => Ok(()),
+        outcome => outcome,
+    }
 }
 
 /// Fails if one more thread may not wait at a checkpoint. What threads keep in the allocator is no part of the heap.
@@ -74,7 +93,7 @@ pub fn check_memory(more: usize) -> SqlResult<()> {
         if let Some(limit) = limits(&membership).map(|(limit, _)| limit).find(|limit| needed > *limit) {
             return Err(over_limit(limit));
         }
-        check_node(positive(growth.max(in_poll)).min(heap::total()), more)
+        check_growth(meter, positive(growth.max(in_poll)), more)
     };
     running::with_growth(check).unwrap_or_else(|| if more > ALLOWANCE_BYTES { check_node(0, more) } else { Ok(()) })
 }
@@ -92,7 +111,7 @@ impl Meter {
     pub fn check_transaction(&self) -> SqlResult<()> {
         match positive(self.growth.load(Ordering::Relaxed)) {
             ..=ALLOWANCE_BYTES => Ok(()),
-            growth => check_node(growth.min(heap::total()), 0),
+            growth => check_growth(self, growth, 0),
         }
     }
 }
@@ -143,13 +162,14 @@ impl MemoryQuota {
 pub struct HeldMemory {
     meter: Option<Arc<Meter>>,
     quota: MemoryQuota,
+    guaranteed: Guaranteed,
     bytes: usize,
 }
 
 impl HeldMemory {
     /// None yet, for the running work's session.
     pub fn of_current() -> Self {
-        Self { meter: current(), quota: MemoryQuota::of_current(), bytes: 0 }
+        Self { meter: current(), quota: MemoryQuota::of_current(), guaranteed: Guaranteed::default(), bytes: 0 }
     }
 
     /// So many bytes, which are allocated already.
@@ -167,7 +187,11 @@ impl HeldMemory {
             return Ok(());
         };
         self.quota.check(more)?;
-        check_node(meter.held.load(Ordering::Relaxed) + more, 0)?;
+        if let Err(error) = check_node(meter.held.load(Ordering::Relaxed) + more, 0)
+            && !is_guaranteed(bytes, meter, &mut self.guaranteed)
+        {
+            return Err(error);
+        }
         self.quota.add(more);
         meter.held.fetch_add(more, Ordering::Relaxed);
         self.bytes = bytes;
@@ -178,6 +202,7 @@ impl HeldMemory {
     pub fn shrink_to(&mut self, bytes: usize) {
         if let (Some(meter), Some(less @ 1..)) = (&self.meter, self.bytes.checked_sub(bytes)) {
             self.quota.subtract(less);
+            self.guaranteed.shrink_to(bytes);
             meter.held.fetch_sub(less, Ordering::Relaxed);
             self.bytes = bytes;
         }
@@ -187,5 +212,39 @@ impl HeldMemory {
 impl Drop for HeldMemory {
     fn drop(&mut self) {
         self.shrink_to(0);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proto::kv::Workload;
+
+    use super::*;
+
+    const MB: usize = 1 << 20;
+
+    #[test]
+    fn on_a_full_node_each_role_has_its_guarantee_and_no_more() {
+        heap::set_limit(4 * MB * GUARANTEED_PART);
+        heap::count(heap::limit().cast_signed());
+        let session = |role| Meter::new(Workload { role, ..Workload::default() });
+        let (one, its_peer, other) = (session(151), session(151), session(152));
+        let hold =
+            |meter: &Arc<Meter>, bytes| meter.enter(|| HeldMemory::try_new(bytes)).map_err(|error| error.state());
+        let may_allocate = |meter: &Arc<Meter>, bytes| meter.enter(|| check_memory(bytes)).is_ok();
+
+        let mut held = hold(&one, 3 * MB).expect("it is within the guarantee");
+        assert_eq!(hold(&its_peer, 2 * MB).err(), Some(SqlState::OutOfMemory));
+        assert!(!may_allocate(&its_peer, 2 * MB) && may_allocate(&its_peer, ALLOWANCE_BYTES));
+        assert!(may_allocate(&other, 4 * MB) && !may_allocate(&other, 4 * MB + 1));
+
+        held.shrink_to(2 * MB);
+        assert!(may_allocate(&its_peer, 2 * MB));
+        its_peer.end_statement(true, || false);
+        assert!(held.try_resize(3 * MB).is_err(), "the transaction keeps its part");
+        its_peer.end_statement(false, || false);
+        assert!(held.try_resize(4 * MB).is_ok());
+        drop(held);
+        assert!(hold(&its_peer, 4 * MB).is_ok());
     }
 }

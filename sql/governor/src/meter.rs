@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use proto::kv::Workload;
 
 use crate::{
+    guarantee::Guaranteed,
     pool::{Membership, StatementSlot},
     running, watchdog,
 };
@@ -81,6 +82,8 @@ pub struct Meter {
     pub(crate) growth_before: AtomicIsize,
     /// Bytes of its cursors and prepared statements.
     pub(crate) held: AtomicUsize,
+    /// For what its transaction has grown by while the node was full.
+    pub(crate) guaranteed: Mutex<Guaranteed>,
     pub(crate) temp_file_bytes: AtomicU64,
     /// How many of its tasks wait, for each event.
     waiting: [AtomicU32; WaitEvent::ALL.len()],
@@ -102,7 +105,7 @@ impl Meter {
     pub fn new(workload: Workload) -> Arc<Self> {
         let (used, checkpoints, growth, growth_before, held, temp_file_bytes, waiting, slots, has_slots) =
             Default::default();
-        let (used_before, advance, first_request) = Default::default();
+        let (used_before, advance, first_request, guaranteed) = Default::default();
         let membership = ArcSwap::from_pointee(Membership::new(workload));
         Arc::new(Self {
             membership,
@@ -115,6 +118,7 @@ impl Meter {
             growth,
             growth_before,
             held,
+            guaranteed,
             temp_file_bytes,
             waiting,
             slots,
@@ -208,6 +212,7 @@ impl Meter {
         self.settle();
         if !is_in_transaction {
             self.growth.store(0, Ordering::Relaxed);
+            self.guaranteed.lock().shrink_to(0);
             if self.has_slots.load(Ordering::Relaxed) && !has_session_locks() {
                 self.has_slots.store(false, Ordering::Relaxed);
                 self.slots.lock().clear();

@@ -39,6 +39,8 @@ pub(crate) struct Pool {
     blocked_threads: AtomicU32,
     /// Bytes that operators, cursors and prepared statements have counted.
     pub(crate) memory: AtomicUsize,
+    /// Bytes that its work has taken of its [guarantee](crate::guarantee).
+    pub(crate) guaranteed: AtomicUsize,
     /// Those that run under a limit.
     statements: AtomicU32,
     /// Held by the statement that is next. Its waiters are served in order.
