@@ -53,6 +53,9 @@ impl rpc::Service for Served {
     }
 
     fn raft(&self, from: NodeId, message: Message) {
+        if matches!(&message.body, Some(proto::raft::message::Body::Append(append)) if !append.entries.is_empty()) {
+            governor::note_replication();
+        }
         self.hub.raft(from, message);
     }
 

@@ -13,7 +13,7 @@ use std::{
 use tokio::runtime::{Handle, RuntimeFlavor};
 use types::interrupt;
 
-use crate::{progress::HandedOver, scheduler};
+use crate::{Meter, progress::HandedOver, scheduler};
 
 /// What a function may compute before that: several times what a short statement needs.
 const SHORT: Duration = Duration::from_millis(20);
@@ -58,6 +58,18 @@ pub(crate) fn keep_thread_at(now: Instant) {
         hand_over();
     }
     COMPUTING.set(Some(computing));
+}
+
+/// Called when work has got a permit. While it computes, an idle worker should look after the sockets and after the task in this one's
+/// LIFO slot, but tokio wakes none for either.
+pub(crate) fn wake_idle_worker(meter: &Meter) {
+    if scheduler::is_contended()
+        && meter.takes_longer_than(SHORT_IF_CONTENDED)
+        && let Ok(workers) = Handle::try_current()
+    {
+        // The second task moves the first to the queue, which wakes a worker to steal it.
+        (0..2).for_each(|_| drop(workers.spawn(async {})));
+    }
 }
 
 /// Has another thread take over what waits for this one.

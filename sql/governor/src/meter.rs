@@ -252,6 +252,11 @@ impl Meter {
         Duration::from_nanos(self.used.load(Ordering::Relaxed))
     }
 
+    /// Whether the running statement or the one before has computed for longer than this.
+    pub(crate) fn takes_longer_than(&self, time: Duration) -> bool {
+        self.used().max(Duration::from_nanos(self.used_before.load(Ordering::Relaxed))) > time
+    }
+
     /// Whether it may compute only with a permit of the scheduler.
     pub(crate) fn needs_permit(&self) -> bool {
         self.used() > SHORT || self.membership.load().share.takes_turns()

@@ -17,7 +17,7 @@ use tokio::sync::Notify;
 use crate::{Meter, WaitEvent};
 
 /// The weight of a role for which none is set.
-const DEFAULT_WEIGHT: u32 = 100;
+pub(crate) const DEFAULT_WEIGHT: u32 = 100;
 
 /// Computations of a pool that wait with a thread each, from which on it is [crowded](Pool::is_crowded).
 const BLOCKED_THREADS_MAX: u32 = 16;
@@ -33,7 +33,7 @@ pub(crate) struct Pool {
     pub(crate) weight: AtomicU32,
     /// Nanoseconds of work that the scheduler has not yet taken from its balance; negative after a refund.
     pub(crate) unbilled: AtomicI64,
-    /// It has used more than its share.
+    /// It has used more than its share, or has a rival and a crowd that waits.
     pub(crate) is_throttled: AtomicBool,
     /// Its computations that wait for a permit at a checkpoint.
     blocked_threads: AtomicU32,

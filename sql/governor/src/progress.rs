@@ -106,7 +106,7 @@ impl Watched {
 }
 
 /// The time in user and in kernel mode. The thread's name, in parentheses, may have spaces.
-fn ticks_of(statistics: &str) -> Option<(u64, u64)> {
+pub(crate) fn ticks_of(statistics: &str) -> Option<(u64, u64)> {
     let mut fields = statistics.rsplit_once(") ")?.1.split(' ').skip(11).map(|field| field.parse::<u64>().ok());
     Some((fields.next()??, fields.next()??))
 }

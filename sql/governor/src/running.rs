@@ -56,6 +56,12 @@ impl Running {
         self.heap_charged = now;
     }
 
+    /// For a task, which computes on a worker.
+    fn begin_slice(&mut self, permit: Permit) {
+        self.permit = Some(permit);
+        handover::wake_idle_worker(&self.meter);
+    }
+
     /// Gives up a permit whose slice is over, and asks for one if it needs one.
     fn ticket(&mut self, now: Instant) -> Option<Ticket> {
         progress::note(true);
@@ -184,8 +190,9 @@ pub(crate) async fn take_turn(in_any_case: bool) {
     let Some(meter) = current() else { return };
     with(|running| running.permit = None);
     let mut ticket = in_any_case.then(|| scheduler::request(&meter)).flatten();
-    let permit = poll_fn(|context| poll_permit(&meter, &mut ticket, context)).await;
-    with(|running| running.permit = permit);
+    if let Some(permit) = poll_fn(|context| poll_permit(&meter, &mut ticket, context)).await {
+        with(|running| running.begin_slice(permit));
+    }
 }
 
 /// To be awaited when rows have arrived. Work that needs a permit waits for it here, and not with a thread at its next checkpoint.
@@ -205,7 +212,7 @@ pub async fn yield_now() {
     tokio::task::yield_now().await;
     if let Some(mut ticket) = ticket {
         let permit = poll_fn(|context| ticket.poll(context.waker())).await;
-        with(|running| running.permit = Some(permit));
+        with(|running| running.begin_slice(permit));
     }
 }
 

@@ -18,9 +18,9 @@ use sql_error::SqlResult;
 use self::policy::{Grant, Rank, State};
 use crate::{
     Meter, WaitEvent, Waiting,
-    idle_time::IdleTime,
     pool::{Pool, PoolId},
     remote,
+    usage::UsageMonitor,
 };
 
 /// How long a permit is good: a change of threads costs about a hundredth of this.
@@ -35,7 +35,7 @@ struct Scheduler {
     state: Mutex<State>,
     /// The thread that calls [`tick`].
     ticker: Thread,
-    idle_time: Option<Mutex<IdleTime>>,
+    usage: Option<Mutex<UsageMonitor>>,
 }
 
 impl Scheduler {
@@ -52,19 +52,20 @@ impl Scheduler {
 /// From now on long computations take turns on so many processors.
 pub(crate) fn start(processors: usize, ticker: Thread) {
     let state = Mutex::new(State::new(processors.max(1), Instant::now()));
-    SCHEDULER.get_or_init(|| Scheduler { state, ticker, idle_time: IdleTime::open().map(Mutex::new) });
+    SCHEDULER.get_or_init(|| Scheduler { state, ticker, usage: UsageMonitor::open().map(Mutex::new) });
 }
 
 /// Refills the buckets. Answers whether the next tick is due after a slice; otherwise the ticker is unparked once one is.
 pub(crate) fn tick() -> bool {
     let Some(scheduler) = SCHEDULER.get() else { return false };
-    let mut pools = remote::bill();
+    let has_long_crowd = scheduler.state.lock().has_long_crowd();
+    let mut pools = remote::bill(has_long_crowd);
     pools.extend(Pool::all());
-    let idle_processors = scheduler.idle_time.as_ref().map(|idle| idle.lock().processors(Instant::now()));
+    let usage = scheduler.usage.as_ref().and_then(|monitor| monitor.lock().look(Instant::now()));
     scheduler.change(|state| {
         state.open_accounts(&pools);
         drop(pools);
-        IS_CONTENDED.store(state.tick(Instant::now(), idle_processors), Ordering::Relaxed);
+        IS_CONTENDED.store(state.tick(Instant::now(), usage), Ordering::Relaxed);
         !state.is_dormant
     })
 }

@@ -24,12 +24,16 @@ use crate::{
     meter::SHORT,
     pool::{Pool, PoolId},
     shares::{Claim, Shares},
+    usage::Usage,
 };
 
 /// After this a permit no longer counts. Its holder may be blocked by somebody who waits for one.
 const EXPIRY: Duration = Duration::from_millis(250);
 /// More than one, since some holders wait for the disk.
 const PERMITS_OF_PROCESSOR: usize = 2;
+/// A crowd of long computations has so many for each processor that the process gets or that is idle. More would only raise its weight
+/// against other programs. With one, it would not find out that it could get more.
+const CROWD_PERMITS_OF_PROCESSOR: f64 = 1.25;
 /// A waiter ranks behind those who come later by the time that it has computed, up to this. So short statements get past long ones.
 const DEMOTION_MAX: Duration = Duration::from_secs(1);
 /// Until it has computed so long, a statement keeps the rank of its first request. Were it to go to the back after each slice, all
@@ -55,6 +59,8 @@ const NEARLY_ALL: f64 = 0.95;
 /// Seconds of its share that a pool may save up, and that it may owe.
 const BURST_SECONDS: f64 = 0.05;
 const DEBT_SECONDS: f64 = 0.2;
+/// What a heavy pool may owe. A long step between two checkpoints is billed at once, and would be forgiven for the most part.
+const HEAVY_DEBT_SECONDS: f64 = 1.0;
 
 pub(super) struct State {
     processors: usize,
@@ -62,6 +68,8 @@ pub(super) struct State {
     /// Tickets so far.
     issued: u64,
     ticked: Instant,
+    /// The permits that long computations may have together.
+    long_permits: usize,
     /// The next tick is far off.
     pub(super) is_dormant: bool,
     /// Tasks that have got a permit and do not know it yet.
@@ -123,9 +131,13 @@ impl Account {
         !self.waiting.is_empty() || self.pool.is_throttled.load(Ordering::Relaxed)
     }
 
+    fn has_crowd(&self, processors: usize) -> bool {
+        self.waiting.len() >= CROWD_OF_PROCESSOR * processors
+    }
+
     /// Whether it would use whatever it gets: it has a long computation, or a crowd.
     fn is_heavy(&self, processors: usize) -> bool {
-        self.waiting.len() >= CROWD_OF_PROCESSOR * processors
+        self.has_crowd(processors)
             || self.running.values().any(|(_, is_long)| *is_long)
             || self.waiting.values().any(|grant| grant.is_long)
     }
@@ -140,12 +152,15 @@ impl Account {
         Claim { weight: self.weight(), demand: (HEADROOM * self.rate * advantage).max(least) }
     }
 
-    fn refill(&mut self, entitlement: Option<f64>, seconds: f64) {
+    fn refill(&mut self, entitlement: Option<f64>, seconds: f64, node_processors: usize) {
+        let has_crowd = self.has_crowd(node_processors);
+        let debt = if self.is_heavy(node_processors) { HEAVY_DEBT_SECONDS } else { DEBT_SECONDS };
         self.entitlement = entitlement;
         self.balance = entitlement.map_or(0.0, |processors| {
-            (self.balance + processors * seconds).clamp(-DEBT_SECONDS * processors, BURST_SECONDS * processors)
+            (self.balance + processors * seconds).clamp(-debt * processors, BURST_SECONDS * processors)
         });
-        self.pool.is_throttled.store(self.balance < 0.0, Ordering::Relaxed);
+        // Statements that passed a crowd whenever the bucket is not empty would take all workers at once.
+        self.pool.is_throttled.store(self.balance < 0.0 || (has_crowd && entitlement.is_some()), Ordering::Relaxed);
     }
 
     fn may_run_more(&self) -> bool {
@@ -155,7 +170,15 @@ impl Account {
 
 impl State {
     pub(super) fn new(processors: usize, now: Instant) -> Self {
-        Self { processors, accounts: BTreeMap::new(), issued: 0, ticked: now, is_dormant: true, granted: Vec::new() }
+        Self {
+            processors,
+            accounts: BTreeMap::new(),
+            issued: 0,
+            ticked: now,
+            long_permits: usize::MAX,
+            is_dormant: true,
+            granted: Vec::new(),
+        }
     }
 
     fn account(&mut self, pool: &Arc<Pool>) -> &mut Account {
@@ -200,12 +223,27 @@ impl State {
         self.backlog() >= CROWD_OF_PROCESSOR * self.processors
     }
 
+    /// Long waiters mostly rank last, so it looks only at the last ones of a pool, which may have thousands.
+    pub(super) fn has_long_crowd(&self) -> bool {
+        let crowd = CROWD_OF_PROCESSOR * self.processors;
+        let last = self.accounts.values().flat_map(|account| account.waiting.values().rev().take(4 * crowd));
+        last.filter(|grant| grant.is_long).count() >= crowd
+    }
+
+    fn long_holders(&self) -> usize {
+        self.accounts.values().flat_map(|account| account.running.values()).filter(|(_, is_long)| *is_long).count()
+    }
+
     /// Grants as many permits as may be out, each to the pool that has the fewest.
     fn dispatch(&mut self, now: Instant) {
         let running: usize = self.accounts.values().map(|account| account.running.len()).sum();
         for _ in running..PERMITS_OF_PROCESSOR * self.processors {
+            let takes_long = self.long_holders() < self.long_permits;
             let ready = self.accounts.values_mut().filter(|account| account.may_run_more());
-            let firsts = ready.filter_map(|account| Some((*account.waiting.first_key_value()?.0, account)));
+            let firsts = ready.filter_map(|account| {
+                let (rank, grant) = account.waiting.first_key_value()?;
+                (takes_long || !grant.is_long).then_some(*rank).map(|rank| (rank, account))
+            });
             let Some((rank, account)) = firsts.min_by_key(|(rank, account)| (account.running.len(), *rank)) else {
                 return;
             };
@@ -218,9 +256,8 @@ impl State {
         }
     }
 
-    /// Divides the processors anew, and answers whether they are contended: by several pools, or by a crowd of one. The idle ones are
-    /// those of the whole machine, if the system tells them.
-    pub(super) fn tick(&mut self, now: Instant, idle_processors: Option<f64>) -> bool {
+    /// Divides the processors anew, and answers whether they are contended: by several pools, or by a crowd of one.
+    pub(super) fn tick(&mut self, now: Instant, usage: Option<Usage>) -> bool {
         let seconds = (now - std::mem::replace(&mut self.ticked, now)).as_secs_f64();
         let processors = self.processors as f64;
         let averaged = |rate: f64, used: f64| (rate * AVERAGED_SECONDS + used) / (AVERAGED_SECONDS + seconds);
@@ -237,14 +274,18 @@ impl State {
         let busy = claims.iter().filter(|claim| claim.demand > (1.0 - NEARLY_ALL) * processors).count();
         let used = self.accounts.values().map(|account| account.rate).sum::<f64>();
         let available =
-            idle_processors.map_or(processors, |idle| used + idle).clamp(AVAILABLE_MIN * processors, processors);
+            usage.map_or(processors, |usage| used + usage.idle).clamp(AVAILABLE_MIN * processors, processors);
         let (of_all, of_available) = (Shares::new(processors, claims.clone()), Shares::new(available, claims));
         for account in self.accounts.values_mut() {
             let claim = account.claim(processors, rival_weight);
             let share = Some(of_all.entitlement(claim)).filter(|share| *share < NEARLY_ALL * processors);
             let is_narrowed = share.is_some() && account.is_heavy(self.processors);
-            account.refill(if is_narrowed { Some(of_available.entitlement(claim)) } else { share }, seconds);
+            let entitlement = if is_narrowed { Some(of_available.entitlement(claim)) } else { share };
+            account.refill(entitlement, seconds, self.processors);
         }
+        self.long_permits = usage.filter(|_| self.has_long_crowd()).map_or(usize::MAX, |Usage { own, idle }| {
+            (CROWD_PERMITS_OF_PROCESSOR * (own + idle)).ceil().max(1.0) as usize
+        });
         self.dispatch(now);
         let is_in_use = |account: &Account| !(account.running.is_empty() && account.waiting.is_empty());
         // Recent use outlives the pool's sessions, or a new connection for each statement would escape its share.
@@ -263,13 +304,13 @@ mod tests {
     struct Model {
         state: State,
         now: Instant,
-        idle_processors: Option<f64>,
+        usage: Option<Usage>,
     }
 
     impl Model {
         fn new() -> Self {
             let now = Instant::now();
-            Self { state: State::new(2, now), now, idle_processors: None }
+            Self { state: State::new(2, now), now, usage: None }
         }
 
         fn ask(&mut self, pool: &Arc<Pool>, used: Duration) -> (Rank, Arc<Grant>) {
@@ -287,7 +328,7 @@ mod tests {
                     self.ask(pool, DEMOTION_MAX);
                 }
             }
-            self.state.tick(self.now, self.idle_processors);
+            self.state.tick(self.now, self.usage);
             held.map(|numbers| numbers.len())
         }
     }
@@ -343,15 +384,63 @@ mod tests {
     }
 
     #[test]
+    fn short_statements_do_not_pass_their_crowd_while_it_has_a_rival() {
+        for (waiters, has_rival, expected) in [(200, true, true), (200, false, false), (6, true, false)] {
+            let (mut model, pool, rival) = (Model::new(), pool(12, 100), pool(13, 100));
+            (0..waiters).for_each(|_| drop(model.ask(&pool, Duration::ZERO)));
+            rival.unbilled.store(has_rival.into(), Ordering::Relaxed);
+            model.state.open_accounts(&[rival]);
+            model.state.tick(model.now + SLICE, None);
+            assert_eq!(pool.takes_turns(), expected, "{waiters} waiters");
+        }
+    }
+
+    #[test]
+    fn a_long_crowd_has_permits_for_the_processors_that_it_gets_and_one_query_has_all() {
+        let cases =
+            [(200, 0.6, 0.0), (200, 0.0, 0.0), (200, 1.0, 0.0), (200, 0.5, 1.5), (200, 2.0, 9.0), (6, 0.6, 0.0)];
+        let running = cases.map(|(computations, own, idle)| {
+            let (mut model, long) = (Model::new(), pool(15, 100));
+            model.usage = Some(Usage { own, idle });
+            (0..computations).for_each(|_| drop(model.ask(&long, DEMOTION_MAX)));
+            (0..10).fold(0, |_, _| model.slice([&long])[0])
+        });
+        assert_eq!(running, [1, 1, 2, 3, 4, 4]);
+    }
+
+    #[test]
+    fn a_heavy_pool_pays_for_a_long_step() {
+        let (mut model, heavy, rival) = (Model::new(), pool(16, 100), pool(17, 100));
+        for pool in [&heavy, &rival] {
+            (0..200).for_each(|_| drop(model.ask(pool, DEMOTION_MAX)));
+        }
+        (0..10).for_each(|_| _ = model.slice([&heavy, &rival]));
+        heavy.unbilled.fetch_add(100 * SLICE.as_nanos() as i64, Ordering::Relaxed);
+        let missed = (0..300).filter(|_| model.slice([&heavy, &rival])[0] == 0).count();
+        assert!(missed.abs_diff(100) <= 10, "{missed} slices");
+    }
+
+    #[test]
+    fn only_many_long_waiters_are_a_long_crowd() {
+        let is_long_crowd = [(200, 20), (200, 6), (0, 200)].map(|(short, long)| {
+            let (mut model, pool) = (Model::new(), pool(14, 100));
+            (0..short).for_each(|_| drop(model.ask(&pool, Duration::ZERO)));
+            (0..long).for_each(|_| drop(model.ask(&pool, DEMOTION_MAX)));
+            model.state.has_long_crowd()
+        });
+        assert_eq!(is_long_crowd, [true, false, true]);
+    }
+
+    #[test]
     fn a_heavy_pool_shares_what_others_leave_of_the_machine_and_only_if_it_has_a_rival() {
         // The processors that other programs take and that the light pool uses, and the hundredths that the heavy one gets.
-        for (others, light_rate, expected) in [(0.0, 0.5, 100), (0.8, 0.5, 60), (2.0, 0.1, 25), (2.0, 0.0, 400)] {
+        for (others, light_rate, expected) in [(0.0, 0.5, 100), (0.8, 0.5, 60), (2.0, 0.1, 25), (2.0, 0.0, 300)] {
             let (mut model, heavy, light) = (Model::new(), pool(7, 100), pool(11, 100));
             (0..200).for_each(|_| drop(model.ask(&heavy, DEMOTION_MAX)));
             let mut slice = || {
                 light.unbilled.fetch_add((light_rate * SLICE.as_nanos() as f64) as i64, Ordering::Relaxed);
                 let left: f64 = 2.0 - others - light_rate - model.state.account(&heavy).rate;
-                model.idle_processors = Some(left.max(0.0));
+                model.usage = Some(Usage { own: 2.0, idle: left.max(0.0) });
                 model.slice([&heavy, &light])[0]
             };
             let hundredths = (0..3000).map(|_| slice()).skip(2000).sum::<usize>() / 10;
