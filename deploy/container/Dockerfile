@@ -1,5 +1,5 @@
 # From the top of the checkout: docker build --file deploy/container/Dockerfile --tag sharddb .
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 WORKDIR /src
 COPY . .
 RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/root/.cache/sharddb \

@@ -151,7 +151,7 @@ fn load(certificate: &Path, key: &Path, authorities: Option<&Path>) -> Result<Lo
         error => unreadable(key, io::Error::other(error)),
     })?;
     let channel_binding = ChannelBinding::new(&chain[0]);
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(tls_provider::provider());
     let clients = match authorities {
         Some(path) => verifier(path, Arc::clone(&provider))?,
         None => WebPkiClientVerifier::no_client_auth(),

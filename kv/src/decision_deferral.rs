@@ -17,7 +17,7 @@ pub(crate) struct DecisionDeferral {
 impl DecisionDeferral {
     /// Answers for one commit. A sibling is another transaction of this process that holds locks.
     pub(crate) fn defers(&self, has_sibling: impl FnOnce() -> bool) -> bool {
-        let is_eager = self.eager_left.fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1)).is_ok();
+        let is_eager = self.eager_left.try_update(Relaxed, Relaxed, |left| left.checked_sub(1)).is_ok();
         !is_eager && has_sibling()
     }
 

@@ -60,7 +60,7 @@ impl Oracle {
         let clock = Some(Timestamp::from_millis(now_ms).0).filter(fits).unwrap_or(0);
         let floor = Some(least_after(above.0)).filter(fits).unwrap_or(0).max(clock);
         let step = |last: u64| Some(least_after(last).max(floor)).filter(fits).map(|first| first + count - 1);
-        let before = self.last.fetch_update(Ordering::SeqCst, Ordering::SeqCst, step).ok()?;
+        let before = self.last.try_update(Ordering::SeqCst, Ordering::SeqCst, step).ok()?;
         let first = least_after(before).max(floor);
         assert!(first > before && first + count <= window, "timestamps ascend, and lie below the window's end");
         debug_assert!(first.is_multiple_of(STRIDE), "nothing is handed out in a gap");

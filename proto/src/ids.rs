@@ -18,16 +18,24 @@ macro_rules! id {
 
 id!(
     /// A shard: one contiguous key range with a Raft group. Starts at 1; 0 means none.
-    ShardId(u64), "s");
+    ShardId(u64),
+    "s"
+);
 id!(
     /// A process that hosts shards. Assigned by meta, starts at 1; 0 means none.
-    NodeId(u64), "n");
+    NodeId(u64),
+    "n"
+);
 id!(
     /// Version of a shard's key range. Grows by one with each split, merge or move.
-    Epoch(u64), "e");
+    Epoch(u64),
+    "e"
+);
 id!(
     /// Version of the catalog. Grows with each committed or attempted DDL transaction.
-    CatalogVersion(u64), "c");
+    CatalogVersion(u64),
+    "c"
+);
 
 /// A transaction: unique across the cluster and never reused. 0 means none.
 ///

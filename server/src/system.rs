@@ -77,7 +77,7 @@ pub(crate) fn user_name() -> Option<String> {
 
 /// A client for URLs that begin so. Only HTTPS needs the machine to have certificates.
 pub(crate) fn http_client(url: &str) -> reqwest::ClientBuilder {
-    let _installed_before = rustls::crypto::ring::default_provider().install_default();
+    tls_provider::install();
     let builder = reqwest::Client::builder();
     if url.starts_with("http:") { builder.tls_certs_only([]) } else { builder }
 }

@@ -193,7 +193,7 @@ impl Replica {
     pub(crate) async fn prepare_span(&self, span: &kv::Span, ts: Timestamp, txn: TxnId) -> Result<Standing, Failure> {
         self.await_writers(span, ts).await?;
         let (mut met, mut values) = (Acquaintances::new(ts), Overlay::new());
-        let mut rest = Some(span.clone()).filter(|_| !self.shared.intents.is_empty());
+        let mut rest = (!self.shared.intents.is_empty()).then(|| span.clone());
         while let Some(part) = rest {
             let (found, next) = self.look(&part, txn, &mut met).await?;
             values.extend(found);
@@ -219,7 +219,7 @@ impl Replica {
             }
             rest = next;
         }
-        let own = Some((txn.0, Timestamp::MAX)).filter(|_| txn != TxnId::default());
+        let own = (txn != TxnId::default()).then_some((txn.0, Timestamp::MAX));
         Ok(met.visible().chain(own).collect())
     }
 
@@ -227,7 +227,7 @@ impl Replica {
     pub(crate) async fn settle(&self, span: &kv::Span, ts: Timestamp) -> Result<(), Failure> {
         self.await_writers(span, ts).await?;
         let mut met = Acquaintances::new(ts);
-        let mut rest = Some(span.clone()).filter(|_| !self.shared.intents.is_empty());
+        let mut rest = (!self.shared.intents.is_empty()).then(|| span.clone());
         while let Some(part) = rest {
             let (intents, next) = self.intents_in(&part, |intent| met.matters(intent))?;
             let mut visible: BTreeMap<u64, (kv::Intent, Timestamp, Vec<Bytes>)> = BTreeMap::new();

@@ -56,7 +56,7 @@ impl Replica {
     /// Fails while a transaction is open that has intents in the span: its other intents count only with these.
     pub(crate) async fn check_decided(&self, span: &kv::Span) -> Result<(), Failure> {
         let mut decided: Vec<u64> = Vec::new();
-        let mut rest = Some(span.clone()).filter(|_| !self.shared.intents.is_empty());
+        let mut rest = (!self.shared.intents.is_empty()).then(|| span.clone());
         while let Some(part) = rest {
             let (intents, next) = self.intents_in(&part, |intent| !decided.contains(&intent.txn))?;
             for (key, intent) in intents {

@@ -60,7 +60,7 @@ impl TransactionNumbers {
         loop {
             let after =
                 |last: u64| (last / modulus + 1).max(micros.cast_unsigned() / modulus) * modulus + node % modulus;
-            let before = self.last.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |last| Some(after(last)));
+            let before = self.last.try_update(Ordering::Relaxed, Ordering::Relaxed, |last| Some(after(last)));
             let number = after(before.unwrap_or_else(|last| last));
             // The first ones mean something else.
             if number as u32 > FROZEN {

@@ -8,7 +8,7 @@
 //!   and libpq would fail to connect.
 
 use base64::{Engine, engine::general_purpose::STANDARD as BASE64};
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use pgwire::{
     api::auth::sasl::scram::{SCRAM_ITERATIONS, ScramSecret, ScramServerAuth, ScramServerAuthWaitingForClientFinal},
     error::PgWireError,
@@ -183,7 +183,7 @@ mod tests {
 
     /// ClientKey, StoredKey and ServerKey.
     fn keys(password: &str) -> (Key, Key, Key) {
-        let salted = gen_salted_password(password, &BASE64.decode(SALT).expect("base64"), 4096);
+        let salted = gen_salted_password(password, &BASE64.decode(SALT).expect("base64"), 4096).expect("a hash");
         let client_key = hmac(&salted, &[b"Client Key"]);
         (client_key, Sha256::digest(client_key).into(), hmac(&salted, &[b"Server Key"]))
     }

@@ -180,7 +180,7 @@ impl Steps {
             self.failures.iter().filter(|(_, (_, until_ms))| *until_ms > now_ms).map(|(shard, _)| *shard).collect();
         let running = meta.inner.jobs.lock().actions();
         let steps = plan(&view, &running, &held, Limits::of(view.nodes.len()));
-        self.quiet = Some(signature).filter(|_| steps.is_empty());
+        self.quiet = steps.is_empty().then_some(signature);
         let moves = steps.iter().filter(|(action, _)| matches!(action, Action::MoveLeader { .. })).count();
         if moves > 0 {
             tracing::info!(moves, "placement hands leads over");

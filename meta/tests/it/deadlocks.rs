@@ -22,7 +22,9 @@ struct Runner {
 }
 
 impl goldenscript::Runner for Runner {
-    fn run(&mut self, command: &goldenscript::Command) -> Result<String, Box<dyn Error>> {
+    type Command = goldenscript::Command;
+
+    fn run(&mut self, command: &Self::Command, _: &goldenscript::Context) -> Result<String, Box<dyn Error>> {
         let mut args = command.consume_args();
         let mut out = String::new();
         match command.name.as_str() {
@@ -32,8 +34,12 @@ impl goldenscript::Runner for Runner {
             }
             "report" => {
                 let node: u64 = args.next_pos().ok_or("a node is missing")?.parse()?;
-                let turn = args.lookup_parse("turn")?.unwrap_or(self.answered.get(&node).copied().unwrap_or(0));
-                let waits = args.rest_key().into_iter().map(wait).collect::<Result<Vec<_>, _>>()?;
+                let turn = args
+                    .take_key("turn")
+                    .map(str::parse)
+                    .transpose()?
+                    .unwrap_or(self.answered.get(&node).copied().unwrap_or(0));
+                let waits = std::iter::from_fn(|| args.next_key()).map(wait).collect::<Result<Vec<_>, _>>()?;
                 let answer = self.detector.report(self.now_ms, WaitReport { node, waits, turn });
                 self.answered.insert(node, answer.turn);
                 for victim in answer.victims {
@@ -43,16 +49,15 @@ impl goldenscript::Runner for Runner {
             }
             other => return Err(format!("unknown command {other}").into()),
         }
-        args.reject_rest()?;
+        args.reject_next()?;
         Ok(out)
     }
 }
 
-fn wait(argument: &goldenscript::Argument) -> Result<Wait, Box<dyn Error>> {
-    let key = argument.key.as_deref().ok_or("a waiter is missing")?;
+fn wait((key, holders): (&str, &str)) -> Result<Wait, Box<dyn Error>> {
     let (waiter, began) = key.split_once('@').unwrap_or((key, key));
     let (waiter, began) = (waiter.parse()?, began.parse()?);
-    let holders = argument.value.split('/').map(str::parse).collect::<Result<_, _>>()?;
+    let holders = holders.split('/').map(str::parse).collect::<Result<_, _>>()?;
     Ok(Wait { id: waiter, waiter, began, holders })
 }
 

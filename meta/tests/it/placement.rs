@@ -7,7 +7,7 @@
 //! `factor N` the replication factor, `max_mb N` the size of shards, `oracle N` the oracle's load.
 //! `plan` shows the next steps; `run` carries steps out until there are none and shows each round, `settle` only the end.
 
-use std::{collections::BTreeSet, error::Error, fmt::Write as _, sync::Arc};
+use std::{collections::BTreeSet, error::Error, fmt::Write as _, str::FromStr, sync::Arc};
 
 use proptest::{collection::vec, prelude::*};
 use proto::meta::{NodeState, PlacementRule};
@@ -116,25 +116,25 @@ impl Cluster {
     fn node(&mut self, args: &mut goldenscript::ArgumentConsumer<'_>) -> Result<(), Box<dyn Error>> {
         let id: u64 = args.next_pos().ok_or("a node is missing")?.parse()?;
         let node = self.view.nodes.entry(id).or_default();
-        node.volume_of = args.lookup_parse("of")?.or(node.volume_of);
-        node.spare = args.lookup_parse::<u64>("spare_mb")?.map_or(node.spare, |mb| mb << 20);
-        if let Some(at) = args.lookup("at") {
-            node.locality = at.value.split('/').map(str::to_owned).collect();
+        node.volume_of = parsed(args, "of")?.or(node.volume_of);
+        node.spare = parsed::<u64>(args, "spare_mb")?.map_or(node.spare, |mb| mb << 20);
+        if let Some(at) = args.take_key("at") {
+            node.locality = at.split('/').map(str::to_owned).collect();
         }
-        if let Some(state) = args.lookup("state") {
-            node.state = NodeState::from_str_name(&state.value.to_uppercase()).ok_or("an unknown state")?;
+        if let Some(state) = args.take_key("state") {
+            node.state = NodeState::from_str_name(&state.to_uppercase()).ok_or("an unknown state")?;
         }
-        if let Some(live) = args.lookup("live") {
-            node.liveness = match &live.value[..] {
+        if let Some(live) = args.take_key("live") {
+            node.liveness = match live {
                 "live" => Liveness::Live,
                 "silent" => Liveness::Silent,
                 "dead" => Liveness::Dead,
                 other => return Err(format!("unknown liveness {other}").into()),
             };
         }
-        node.full = args.lookup_parse("full")?.unwrap_or(node.full);
-        node.has_headroom = args.lookup_parse("headroom")?.unwrap_or(node.has_headroom);
-        node.young = args.lookup_parse("young")?.unwrap_or(node.young);
+        node.full = parsed(args, "full")?.unwrap_or(node.full);
+        node.has_headroom = parsed(args, "headroom")?.unwrap_or(node.has_headroom);
+        node.young = parsed(args, "young")?.unwrap_or(node.young);
         Ok(())
     }
 
@@ -145,35 +145,35 @@ impl Cluster {
         args: &mut goldenscript::ArgumentConsumer<'_>,
     ) -> Result<(), Box<dyn Error>> {
         let mut nodes = |key: &str| -> Result<BTreeSet<u64>, Box<dyn Error>> {
-            let Some(list) = args.lookup(key) else { return Ok(BTreeSet::new()) };
-            list.value.split('/').map(|id| Ok(id.parse()?)).collect()
+            let Some(list) = args.take_key(key) else { return Ok(BTreeSet::new()) };
+            list.split('/').map(|id| Ok(id.parse()?)).collect()
         };
         let (voters, learners) = (nodes("voters")?, nodes("learners")?);
-        let leader = args.lookup_parse("leader")?.or(voters.first().copied());
-        let user = args.lookup_parse("user")?;
-        let mut rule = |key: &str| args.lookup(key).map(|at| at.value.replace('/', "|")).unwrap_or_default();
+        let leader = parsed(args, "leader")?.or(voters.first().copied());
+        let user = parsed(args, "user")?;
+        let mut rule = |key: &str| args.take_key(key).map(|at| at.replace('/', "|")).unwrap_or_default();
         let rule =
             PlacementRule { replicas_in: rule("replicas_in"), leader_in: rule("leader_in"), ..Default::default() };
         let mut rates = [0; 5];
         for (rate, name) in rates.iter_mut().zip(["reads", "writes", "prepares", "decisions", "lock_waits"]) {
-            *rate = args.lookup_parse(name)?.unwrap_or(0);
+            *rate = parsed(args, name)?.unwrap_or(0);
         }
         let rates = proto::meta::RequestRates::from_array(rates);
         let like = Group {
             rates,
-            spread_percent: args.lookup_parse("spread")?.unwrap_or(0),
+            spread_percent: parsed(args, "spread")?.unwrap_or(0),
             rule: (rule != PlacementRule::default()).then(|| Arc::new(Rule::from(&rule))),
-            bytes: args.lookup_parse::<u64>("mb")?.unwrap_or(0) << 20,
-            load: args.lookup_parse("load")?.unwrap_or(rates.load()),
+            bytes: parsed::<u64>(args, "mb")?.unwrap_or(0) << 20,
+            load: parsed(args, "load")?.unwrap_or(rates.load()),
             is_divisible: true,
-            is_hot: args.lookup_parse("hot")?.unwrap_or(false),
-            has_affinity: args.lookup_parse("affinity")?.unwrap_or(false),
-            is_cold: args.lookup_parse("cold")?.unwrap_or(false),
-            joins_previous: !args.lookup_parse("pinned")?.unwrap_or(false),
-            replicas_in_cooldown: args.lookup_parse("replicas_in_cooldown")?.unwrap_or(false),
-            in_cooldown: args.lookup_parse("in_cooldown")?.unwrap_or(false),
-            leader_in_cooldown: args.lookup_parse("leader_in_cooldown")?.unwrap_or(false),
-            affinity_in_cooldown: args.lookup_parse("affinity_in_cooldown")?.unwrap_or(false),
+            is_hot: parsed(args, "hot")?.unwrap_or(false),
+            has_affinity: parsed(args, "affinity")?.unwrap_or(false),
+            is_cold: parsed(args, "cold")?.unwrap_or(false),
+            joins_previous: !parsed(args, "pinned")?.unwrap_or(false),
+            replicas_in_cooldown: parsed(args, "replicas_in_cooldown")?.unwrap_or(false),
+            in_cooldown: parsed(args, "in_cooldown")?.unwrap_or(false),
+            leader_in_cooldown: parsed(args, "leader_in_cooldown")?.unwrap_or(false),
+            affinity_in_cooldown: parsed(args, "affinity_in_cooldown")?.unwrap_or(false),
             ..Group::default()
         };
         self.view.groups.retain(|group| !(from..=to).contains(&group.shard));
@@ -187,8 +187,17 @@ impl Cluster {
     }
 }
 
+fn parsed<T: FromStr<Err: Error + 'static>>(
+    args: &mut goldenscript::ArgumentConsumer<'_>,
+    key: &str,
+) -> Result<Option<T>, Box<dyn Error>> {
+    Ok(args.take_key(key).map(str::parse).transpose()?)
+}
+
 impl goldenscript::Runner for Cluster {
-    fn run(&mut self, command: &goldenscript::Command) -> Result<String, Box<dyn Error>> {
+    type Command = goldenscript::Command;
+
+    fn run(&mut self, command: &Self::Command, _: &goldenscript::Context) -> Result<String, Box<dyn Error>> {
         let mut args = command.consume_args();
         let mut out = String::new();
         match command.name.as_str() {
@@ -199,11 +208,11 @@ impl goldenscript::Runner for Cluster {
             }
             "meta" => self.groups(META, META, &mut args)?,
             "groups" => {
-                let range = args.next_pos().ok_or("shards are missing")?.value.clone();
-                let (from, to) = range.split_once('-').unwrap_or((&range, &range));
+                let range = args.next_pos().ok_or("shards are missing")?;
+                let (from, to) = range.split_once('-').unwrap_or((range, range));
                 self.groups(from.parse()?, to.parse()?, &mut args)?;
             }
-            "factor" => self.factor = args.next_pos().map(|factor| factor.value.clone()),
+            "factor" => self.factor = args.next_pos().map(str::to_owned),
             "max_mb" => self.view.max_bytes = Some(args.next_pos().ok_or("a size is missing")?.parse::<u64>()? << 20),
             "oracle" => self.view.oracle_load = args.next_pos().ok_or("a load is missing")?.parse()?,
             "plan" => self.plan().iter().try_for_each(|action| writeln!(out, "{action}"))?,
@@ -216,7 +225,7 @@ impl goldenscript::Runner for Cluster {
             }
             other => return Err(format!("unknown command {other}").into()),
         }
-        args.reject_rest()?;
+        args.reject_next()?;
         Ok(out)
     }
 }

@@ -20,13 +20,15 @@ struct Runner {
 }
 
 impl goldenscript::Runner for Runner {
-    fn run(&mut self, command: &goldenscript::Command) -> Result<String, Box<dyn Error>> {
+    type Command = goldenscript::Command;
+
+    fn run(&mut self, command: &Self::Command, _: &goldenscript::Context) -> Result<String, Box<dyn Error>> {
         let mut args = command.consume_args();
-        let sql = args.next_pos().ok_or("a statement is missing")?.value.clone();
-        args.reject_rest()?;
+        let sql = args.next_pos().ok_or("a statement is missing")?;
+        args.reject_next()?;
         let mut out = String::new();
         match command.name.as_str() {
-            "sql" => self.bind(&sql, &mut out),
+            "sql" => self.bind(sql, &mut out),
             other => return Err(format!("unknown command {other}").into()),
         }
         Ok(out)

@@ -221,6 +221,14 @@ impl Dialect for Bounded {
         POSTGRESQL.is_reserved_for_identifier(keyword)
     }
 
+    fn is_interval_qualifier(&self, keyword: Keyword) -> bool {
+        POSTGRESQL.is_interval_qualifier(keyword)
+    }
+
+    fn is_custom_type_typed_string(&self, first: Keyword, is_qualified: bool) -> bool {
+        POSTGRESQL.is_custom_type_typed_string(first, is_qualified)
+    }
+
     fn is_custom_operator_part(&self, ch: char) -> bool {
         POSTGRESQL.is_custom_operator_part(ch)
     }
@@ -299,5 +307,10 @@ impl Dialect for Bounded {
         supports_comma_separated_trim
         supports_xml_expressions
         supports_comment_optimizer_hint
+        supports_add_column_if_not_exists
+        supports_comparison_in_between_low_bound
+        supports_cte_materialization
+        supports_named_fn_args_with_assignment_operator
+        supports_tilde_like_match_operator
     }
 }

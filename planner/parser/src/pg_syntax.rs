@@ -88,12 +88,6 @@ pub trait PgNamePart {
     fn subscript(&self) -> Option<Subscript>;
 }
 
-/// PostgreSQL's syntax in the columns of USING.
-pub trait PgUsing {
-    /// Columns of USING and the alias of the joined columns.
-    fn using_columns(&self) -> (Vec<&Ident>, Option<&Ident>);
-}
-
 /// PostgreSQL's syntax in the brackets behind AS IDENTITY.
 pub trait PgIdentity {
     /// The options of the column's sequence.

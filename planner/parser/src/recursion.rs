@@ -148,8 +148,10 @@ impl Walk<'_> {
                 self.set_expr(left, of_left)?;
                 self.set_expr(right, of_right)
             }
-            SetExpr::Table(table) => match table.table_name.as_deref() {
-                Some(name) if table.schema_name.is_none() && name.eq_ignore_ascii_case(self.name) => self.found(place),
+            SetExpr::Table(table) => match &table.table_name {
+                Some(name) if table.schema_name.is_none() && name.value.eq_ignore_ascii_case(self.name) => {
+                    self.found(place)
+                }
                 _ => Ok(()),
             },
             other => self.any(other, if place == Place::Allowed { Place::Subquery } else { place }),

@@ -54,7 +54,9 @@ pub fn sql_type(data_type: &DataType, user_types: UserTypes<'_>) -> SqlResult<Sq
         T::Regclass => plain(Oid::REGCLASS),
         T::Trigger => plain(Oid::TRIGGER),
         T::Array(element) => array(element, user_types),
-        T::Custom(name, modifiers) => custom(name, modifiers, user_types),
+        T::Custom(name, modifiers) => {
+            custom(name, &modifiers.iter().map(modifier_text).collect::<Vec<_>>(), user_types)
+        }
         T::Bit(length) => bits(Oid::BIT, length.or(Some(1)), "bit"),
         T::BitVarying(length) | T::VarBit(length) => bits(Oid::VARBIT, *length, "varbit"),
         T::TsVector => plain(Oid::TSVECTOR),
@@ -196,11 +198,13 @@ pub fn interval_of(fields: IntervalFields, precision: Option<u64>) -> SqlType {
 
 fn array(element: &ArrayElemTypeDef, user_types: UserTypes<'_>) -> SqlResult<SqlType> {
     let element = match element {
-        ArrayElemTypeDef::SquareBracket(element, _) => sql_type(element, user_types)?,
+        ArrayElemTypeDef::SquareBracket(element, _) | ArrayElemTypeDef::Qualified(element, _) => {
+            sql_type(element, user_types)?
+        }
         ArrayElemTypeDef::AngleBracket(element) | ArrayElemTypeDef::Parenthesis(element) => {
             sql_type(element, user_types)?
         }
-        ArrayElemTypeDef::None => return Err(unknown("array")),
+        ArrayElemTypeDef::None | ArrayElemTypeDef::ParenthesisNotNull(_) => return Err(unknown("array")),
     };
     array_of(element)
 }
@@ -219,7 +223,7 @@ pub fn array_of(element: SqlType) -> SqlResult<SqlType> {
     })
 }
 
-fn custom(name: &ast::ObjectName, modifiers: &[String], user_types: UserTypes<'_>) -> SqlResult<SqlType> {
+fn custom(name: &ast::ObjectName, modifiers: &[&str], user_types: UserTypes<'_>) -> SqlResult<SqlType> {
     let mut parts = Vec::new();
     for part in &name.0 {
         let ident = part.as_ident().ok_or_else(|| unknown(&name.to_string()))?;
@@ -274,8 +278,15 @@ fn custom(name: &ast::ObjectName, modifiers: &[String], user_types: UserTypes<'_
     }
 }
 
+fn modifier_text(modifier: &ast::TypeModifier) -> &str {
+    match modifier {
+        ast::TypeModifier::Identifier(ident) => &ident.value,
+        ast::TypeModifier::Number(text, _) | ast::TypeModifier::String(text) => text,
+    }
+}
+
 /// A type with the modifiers behind its name, if it is not one of those that have their own syntax.
-fn modified(plain: SqlType, name: &str, modifiers: &[String]) -> SqlResult<SqlType> {
+fn modified(plain: SqlType, name: &str, modifiers: &[&str]) -> SqlResult<SqlType> {
     if modifiers.is_empty() {
         return Ok(plain);
     }

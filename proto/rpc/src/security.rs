@@ -16,7 +16,7 @@ use parking_lot::RwLock;
 use rustls::{
     ClientConfig, RootCertStore, ServerConfig,
     client::{verify_server_cert_signed_by_trust_anchor, verify_server_name},
-    crypto::{CryptoProvider, ring},
+    crypto::CryptoProvider,
     pki_types::{
         CertificateDer, PrivateKeyDer, ServerName, UnixTime,
         pem::{self, PemObject},
@@ -83,7 +83,7 @@ impl Security {
         for certificate in certificates(&directory.join(AUTHORITY_FILE))? {
             roots.add(certificate)?;
         }
-        let (roots, provider) = (Arc::new(roots), Arc::new(ring::default_provider()));
+        let (roots, provider) = (Arc::new(roots), Arc::new(tls_provider::provider()));
         let chain = certificates(&directory.join(CERTIFICATE_FILE))?;
         let key = private_key(&directory.join(KEY_FILE))?;
         let accept = accepting(&roots, &provider, chain.clone(), key.clone_key())?;
@@ -172,7 +172,7 @@ pub(crate) fn signed_by(certificate: &CertificateDer<'_>, authority_pem: &str, n
         let _ = roots.add(authority);
     }
     let since_epoch = now.duration_since(SystemTime::UNIX_EPOCH).unwrap_or(Duration::ZERO);
-    let algorithms = ring::default_provider().signature_verification_algorithms.all;
+    let algorithms = tls_provider::provider().signature_verification_algorithms.all;
     ParsedCertificate::try_from(certificate).is_ok_and(|parsed| {
         let now = UnixTime::since_unix_epoch(since_epoch);
         verify_server_cert_signed_by_trust_anchor(&parsed, &roots, &[], now, algorithms).is_ok()

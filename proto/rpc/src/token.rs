@@ -8,7 +8,7 @@
 use std::fmt;
 
 use bytes::Bytes;
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use proto::{
     NodeId,
     rpc::{Hello, JoinRequest, Place},

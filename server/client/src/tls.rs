@@ -116,7 +116,7 @@ fn roots(file: &Path) -> io::Result<RootCertStore> {
 }
 
 fn config(Encryption { mode, ca, own, needs_tls13, .. }: &Encryption) -> io::Result<ClientConfig> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(tls_provider::provider());
     let versions = if *needs_tls13 { &[&rustls::version::TLS13][..] } else { rustls::DEFAULT_VERSIONS };
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider)).with_protocol_versions(versions);
     let verifier =

@@ -54,7 +54,7 @@ impl Ec2 {
         let endpoint = variable(["AWS_ENDPOINT_URL_EC2", "AWS_ENDPOINT_URL"]);
         let endpoint = endpoint.unwrap_or_else(|| format!("https://ec2.{region}.amazonaws.com"));
         let endpoint = Url::parse(&endpoint).map_err(|error| unusable(&error))?;
-        let _installed_before = rustls::crypto::ring::default_provider().install_default();
+        tls_provider::install();
         // The chain of credentials comes only with a store, whose bucket is never asked.
         let store = AmazonS3Builder::from_env().with_bucket_name("unused").build().map_err(|error| unusable(&error))?;
         let http = ReqwestConnector::default().connect(&ClientOptions::new().with_allow_http(true));

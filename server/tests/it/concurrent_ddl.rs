@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
+use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 
 use crate::{
     cluster::{Cluster, eventually},

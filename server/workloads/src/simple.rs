@@ -1,6 +1,6 @@
 //! The key-value mix and TPC-B. Keys are chosen uniformly.
 
-use rand::{Rng, rngs::SmallRng};
+use rand::{RngExt, rngs::SmallRng};
 
 use crate::{Error, Script, Workload, session::Session};
 

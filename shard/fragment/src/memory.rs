@@ -164,7 +164,7 @@ impl MemoryPool for Account {
         let is_small =
             is_first_batch || had + more <= (self.limit / ALLOWANCE_PART).min(of_pools.max(POOL_ALLOWANCE_BYTES));
         let grown = |used| (is_small || own.admits(reservation, more, share(used))).then_some(used + more);
-        if let Err(used) = self.used.fetch_update(Ordering::Relaxed, Ordering::Relaxed, grown) {
+        if let Err(used) = self.used.try_update(Ordering::Relaxed, Ordering::Relaxed, grown) {
             let (name, more, had) =
                 (reservation.consumer().name(), human_readable_size(more), human_readable_size(had));
             let share = human_readable_size(share(used));

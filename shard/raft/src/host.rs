@@ -15,7 +15,7 @@ use proto::raft::{
     FetchSnapshot, Heartbeat, HeartbeatAnswer, Message, Refused, Resigned, SnapshotChunk, message::Body,
     refused::Reason,
 };
-use rand::{RngCore, SeedableRng, rngs::StdRng};
+use rand::{Rng, SeedableRng, rngs::StdRng};
 use storage::TableFormat;
 use tokio::{
     sync::{Notify, oneshot},

@@ -182,7 +182,7 @@ impl Driver {
     ) -> io::Result<Self> {
         let (last, members) = decode_applied(machine.position().map_err(io::Error::other)?)?;
         let applied = Applied { last, members, flushes: flushes.started() };
-        let durable = Some(applied.meta()).filter(|_| anew && last.is_some());
+        let durable = (anew && last.is_some()).then(|| applied.meta());
         let (applied, durable) = (Arc::new(Mutex::new(applied)), Arc::new(Mutex::new(durable)));
         let newest = last.map_or(0, |id| id.leader_id.term);
         let applied_terms = Arc::new(watch::Sender::new(AppliedTerms { newest, before: 0, first_index: 0 }));

@@ -140,7 +140,7 @@ mod tests {
     use proto::TableMode;
     use std::sync::Arc;
 
-    use rand::{Rng, SeedableRng, rngs::StdRng};
+    use rand::{RngExt, SeedableRng, rngs::StdRng};
     use storage::Span;
 
     use super::*;

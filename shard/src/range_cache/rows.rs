@@ -139,7 +139,7 @@ impl RangeCache {
 mod tests {
     use std::collections::BTreeMap;
 
-    use rand::{Rng, SeedableRng, rngs::StdRng};
+    use rand::{RngExt, SeedableRng, rngs::StdRng};
 
     use storage::{Batch, Cf};
 

@@ -112,7 +112,7 @@ impl DiskSpace {
     pub fn admit(&self, bytes: u64, essential: bool) -> bool {
         let floor = if essential { -signed(self.headroom() + self.reserve() / 2) } else { 0 };
         let take = |room: i64| Some(room.saturating_sub(signed(bytes))).filter(|left| *left >= floor);
-        let admitted = self.room.fetch_update(Relaxed, Relaxed, take).is_ok();
+        let admitted = self.room.try_update(Relaxed, Relaxed, take).is_ok();
         if !admitted {
             self.short_for.store(SHORT_MEASUREMENTS, Relaxed);
         }
@@ -122,7 +122,7 @@ impl DiskSpace {
     /// Measures the room anew and restores the ballast as far as the disk allows. To be called a few times a second; may block.
     pub fn measure(&self, unflushed: u64) {
         self.unflushed.store(unflushed, Relaxed);
-        let _was_short = self.short_for.fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1));
+        let _was_short = self.short_for.try_update(Relaxed, Relaxed, |left| left.checked_sub(1));
         let _resizing = self.resizing.lock();
         let (free, ballast) = (self.free(), self.ballast());
         self.note(free, ballast);

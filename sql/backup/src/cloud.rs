@@ -206,7 +206,7 @@ impl Connector {
 
 impl HttpConnector for Connector {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
-        let _installed_before = rustls::crypto::ring::default_provider().install_default();
+        tls_provider::install();
         let connect = |options: &ClientOptions| ReqwestConnector::default().connect(options);
         // A machine without certificates can still reach a store by plain HTTP.
         let client = connect(options).or_else(|_| connect(&options.clone().with_no_system_certificates(true)))?;

@@ -191,7 +191,7 @@ impl Changes<'_> {
         reserved_ids::publish(self.txn.kv, &ids).await?;
         let has_new_locks =
             self.lock_unless_private(is_private, footprint.locks().collect(), WaitPolicy::Block).await?;
-        let footprint = Some(&footprint).filter(|_| self.privacy.scope != Scope::Private);
+        let footprint = (self.privacy.scope != Scope::Private).then_some(&footprint);
         let own = self.base.after_statement(self.draft.catalog, footprint, self.privacy.schema);
         let newest = self.store.catalog().rebase(&own).await?.ok_or_else(outdated)?;
         // What another database has given the role meanwhile is not in this one's catalog.

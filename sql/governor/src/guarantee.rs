@@ -18,7 +18,7 @@ impl Guaranteed {
         let Some(more @ 1..) = bytes.checked_sub(self.bytes) else { return true };
         let taken = &self.pool.get_or_insert_with(|| Arc::clone(pool)).guaranteed;
         let grown = |taken: usize| taken.checked_add(more).filter(|sum| *sum <= limit);
-        let fits = taken.fetch_update(Ordering::Relaxed, Ordering::Relaxed, grown).is_ok();
+        let fits = taken.try_update(Ordering::Relaxed, Ordering::Relaxed, grown).is_ok();
         if fits {
             self.bytes = bytes;
         }

@@ -237,7 +237,7 @@ impl Meter {
         let nanos = nanos(time);
         self.used.fetch_add(nanos.unsigned_abs(), Ordering::Relaxed);
         let draw = |advance: i64| (advance > 0).then(|| (advance - nanos).max(0));
-        let advance = self.advance.fetch_update(Ordering::Relaxed, Ordering::Relaxed, draw).unwrap_or(0);
+        let advance = self.advance.try_update(Ordering::Relaxed, Ordering::Relaxed, draw).unwrap_or(0);
         self.bill((nanos - advance).max(0));
     }
 

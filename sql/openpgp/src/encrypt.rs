@@ -12,7 +12,7 @@ use pgp::{
     ser::Serialize,
     types::{CompressionAlgorithm, Tag},
 };
-use rand_08::rngs::OsRng;
+use rand::{rand_core::UnwrapErr, rngs::SysRng};
 use sql_error::{SqlError, SqlResult};
 
 use super::{Options, check_algorithm, corrupt, encrypts, failed, packets};
@@ -51,7 +51,12 @@ fn compressed(literal: Vec<u8>, options: &Options) -> SqlResult<Vec<u8>> {
 
 /// Appends the encrypted data to the packet that leads to its key.
 fn message(mut first: Vec<u8>, literal: Vec<u8>, key: &[u8], options: &Options) -> SqlResult<Vec<u8>> {
-    let data = SymEncryptedProtectedData::encrypt_seipdv1(OsRng, options.cipher, key, &compressed(literal, options)?);
+    let data = SymEncryptedProtectedData::encrypt_seipdv1(
+        &mut UnwrapErr(SysRng),
+        options.cipher,
+        key,
+        &compressed(literal, options)?,
+    );
     first
         .extend(packet(Tag::SymEncryptedProtectedData, &[&data.and_then(|data| data.to_bytes()).map_err(unwritten)?])?);
     Ok(first)
@@ -62,7 +67,7 @@ pub fn with_password(literal: Vec<u8>, password: &str, options: &Options) -> Sql
     let mut key = options.string_to_key.derive_key(password.as_bytes(), cipher.key_size()).map_err(unwritten)?;
     let mut wrapped = Vec::new();
     if options.key_cipher.is_some() {
-        let derived = std::mem::replace(&mut key, options.cipher.new_session_key(OsRng));
+        let derived = std::mem::replace(&mut key, options.cipher.new_session_key(&mut UnwrapErr(SysRng)));
         wrapped = [&[options.cipher.into()], key.as_ref()].concat();
         cipher
             .encrypt_with_iv_regular(derived.as_ref(), &vec![0; cipher.block_size()], &mut wrapped)
@@ -93,9 +98,10 @@ pub fn for_key(literal: Vec<u8>, public_key: &[u8], options: &Options) -> SqlRes
         }));
     };
     check_algorithm(subkey)?;
-    let key = options.cipher.new_session_key(OsRng);
-    let wrapped = PublicKeyEncryptedSessionKey::from_session_key_v3(OsRng, &key, options.cipher, subkey, false)
-        .map_err(corrupt)?;
+    let key = options.cipher.new_session_key(&mut UnwrapErr(SysRng));
+    let wrapped =
+        PublicKeyEncryptedSessionKey::from_session_key_v3(&mut UnwrapErr(SysRng), &key, options.cipher, subkey, false)
+            .map_err(corrupt)?;
     message(
         packet(Tag::PublicKeyEncryptedSessionKey, &[&wrapped.to_bytes().map_err(unwritten)?])?,
         literal,

@@ -72,7 +72,7 @@ pub(crate) fn hash(values: &[String]) -> String {
         digest.update(value.as_bytes());
         digest.update(b"\n");
     }
-    format!("{}{HASH_INFIX}{:x}", values.len(), digest.finalize())
+    format!("{}{HASH_INFIX}{}", values.len(), hex::encode(digest.finalize()))
 }
 
 /// Whether a line of results has the form of a hash.

@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
+use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 use tokio_postgres::Client;
 
 use crate::session::{Errors, Failure, Session, Stage, within};

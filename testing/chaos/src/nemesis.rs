@@ -4,7 +4,7 @@ use std::{fmt, io, ops::RangeInclusive, pin::pin, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use rand::{
-    Rng, SeedableRng,
+    RngExt, SeedableRng,
     rngs::StdRng,
     seq::{IndexedRandom, SliceRandom},
 };

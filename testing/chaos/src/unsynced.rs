@@ -17,25 +17,19 @@ use tempfile::TempDir;
 
 use crate::{cluster::Cluster, nemesis::Step};
 
-/// What cargo calls the library.
-const LIBRARY: &str = "libsharddb_chaos_preload.so";
 /// A file system in memory, for journals: they must be neither slow nor lost with a process.
 const MEMORY: &str = "/dev/shm";
 /// Directory of a disk for files whose names were taken away.
 const ASIDE: &str = ".aside";
 
-/// The library: the one that is named, or the one beside this program.
+/// The library: the one that is named, or the one that was built with this program.
 pub fn library(named: Option<PathBuf>) -> Result<PathBuf, String> {
-    let own = std::env::current_exe().map_err(|error| error.to_string())?;
-    // Where cargo leaves what it builds because something depends on it.
-    let beside = [own.with_file_name(LIBRARY), own.with_file_name("deps").join(LIBRARY)];
-    let candidates = named.map_or_else(|| beside.to_vec(), |named| vec![named]);
-    let found = candidates.iter().find_map(|path| path.canonicalize().ok());
-    found.ok_or_else(|| {
+    let wanted = named.or_else(chaos_journal::built_library);
+    wanted.as_ref().and_then(|path| path.canonicalize().ok()).ok_or_else(|| {
         format!(
             "the faults power and io-error need the library {}, which --preload names: build it with \
              `cargo build -p sharddb-chaos-preload`",
-            candidates[0].display()
+            wanted.unwrap_or_else(|| chaos_journal::LIBRARY.into()).display()
         )
     })
 }

@@ -3,7 +3,7 @@
 use std::io;
 
 use raft::log::Medium;
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 
 use crate::{Disk, State, content::Content};
 

@@ -12,7 +12,7 @@ use proto::{
     meta::Node as NodeRecord,
     rpc::{JoinRequest, Joined, join_answer::Outcome},
 };
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep};
 
@@ -137,7 +137,7 @@ impl Cluster {
         let round = Duration::from_micros(
             self.random(|random| random.random_range(if slow { 20_000..80_000 } else { 200..2000 })),
         );
-        let seed = self.random(Rng::random);
+        let seed = self.random(RngExt::random);
         self.trace.note(format_args!("node {id} starts, its syncs take {round:?}"));
         let cluster = Arc::downgrade(self);
         self.machine(id).start(seed, round, move |ended| {

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use bytes::Bytes;
 use kv::SplitBy;
 use proto::NodeId;
-use rand::{Rng, SeedableRng, rngs::StdRng, seq::SliceRandom};
+use rand::{RngExt, SeedableRng, rngs::StdRng, seq::SliceRandom};
 use tokio::{
     task::JoinHandle,
     time::{sleep, timeout},
@@ -24,7 +24,7 @@ const CHANGES_PER_ROUND: u32 = 5;
 /// Starts those who make trouble, for about as long as told. Either a volume fails, or volumes are damaged, or regions are cut off.
 pub(crate) fn start(cluster: &Arc<Cluster>, rounds: u32, damages: bool, cuts: Vec<Bytes>) -> Vec<JoinHandle<()>> {
     let trouble =
-        || Trouble { random: StdRng::seed_from_u64(cluster.random(Rng::random)), cluster: Arc::clone(cluster) };
+        || Trouble { random: StdRng::seed_from_u64(cluster.random(RngExt::random)), cluster: Arc::clone(cluster) };
     vec![
         tokio::spawn(trouble().with_processes(rounds)),
         tokio::spawn(trouble().with_the_network(rounds)),

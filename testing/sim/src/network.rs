@@ -12,7 +12,7 @@ use std::{
 use node::Hub;
 use parking_lot::Mutex;
 use proto::{NodeId, raft::Message};
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use tokio::{
     sync::mpsc,
     time::{Instant, sleep, sleep_until},

@@ -10,7 +10,7 @@
 use std::{sync::Arc, time::Duration};
 
 use proto::meta::{Damage, NodeState};
-use rand::{Rng, rngs::StdRng, seq::IndexedRandom};
+use rand::{RngExt, rngs::StdRng, seq::IndexedRandom};
 use storage::Cf;
 use tokio::time::sleep;
 

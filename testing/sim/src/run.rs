@@ -12,7 +12,7 @@ use bytes::Bytes;
 use futures::future::join_all;
 use meta::placement::SHARD_MAX_BYTES;
 use proto::meta::Setting;
-use rand::Rng;
+use rand::RngExt;
 use tokio::{runtime::Runtime, task::JoinHandle, time::sleep};
 
 use crate::{

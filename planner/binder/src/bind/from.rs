@@ -79,7 +79,7 @@ impl Binder<'_> {
             J::Right(_) | J::RightOuter(_) | J::FullOuter(_) => true,
             // Columns of the left side are none of those that are compared by name.
             J::Join(by) | J::Inner(by) | J::Left(by) | J::LeftOuter(by) => {
-                matches!(by, JoinConstraint::Using(_) | JoinConstraint::Natural)
+                matches!(by, JoinConstraint::Using(_) | JoinConstraint::UsingAlias(..) | JoinConstraint::Natural)
             }
             _ => false,
         };

@@ -1,6 +1,6 @@
 //! Joins: the names of both sides, conditions, and columns that USING merges.
 
-use parser::{fold, pg_syntax::PgUsing};
+use parser::fold;
 use plan::{Expr, JoinKind, Relation, visit};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, JoinConstraint, JoinOperator, Spanned};
@@ -65,11 +65,11 @@ impl Binder<'_> {
                 join.relation.span(),
                 SqlError::new(SqlState::SyntaxError, "syntax error: a join needs ON or USING"),
             )),
-            JoinConstraint::Using(columns) => {
-                let (columns, alias) = columns.using_columns();
-                let names: Vec<String> = columns.into_iter().map(fold).collect();
+            JoinConstraint::Using(columns) | JoinConstraint::UsingAlias(columns, _) => {
+                let names: Vec<String> =
+                    columns.iter().filter_map(|name| name.0.last()?.as_ident()).map(fold).collect();
                 let mut joined = self.join_using(left, right, kind, &names)?;
-                if let Some(alias) = alias {
+                if let JoinConstraint::UsingAlias(_, alias) = constraint {
                     name_merged(&mut joined.scope, &fold(alias), names.len())?;
                 }
                 Ok(joined)

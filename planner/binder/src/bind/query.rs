@@ -149,7 +149,7 @@ impl Binder<'_> {
             }
             SetExpr::Values(values) => self.values(values, parent),
             SetExpr::Table(table) => {
-                let parts = table.schema_name.iter().chain(&table.table_name).map(|part| part.to_lowercase());
+                let parts = table.schema_name.iter().chain(&table.table_name).map(|part| part.value.to_lowercase());
                 let idents = parts.map(ast::Ident::new).collect::<Vec<_>>();
                 let select = format!("SELECT * FROM {}", ast::ObjectName::from(idents));
                 let tree = parser::parse_query(&select)?;
@@ -413,7 +413,7 @@ pub fn sort_key(expr: Expr, options: &ast::OrderByOptions) -> SqlResult<SortKey>
         let hint = "Use an explicit ordering operator or modify the query.";
         return Err(SqlError::new(SqlState::UndefinedFunction, message).with_hint(hint));
     }
-    let descending = options.asc == Some(false);
+    let descending = options.sort == Some(ast::OrderBySort::Desc);
     Ok(SortKey { expr, descending, nulls_first: options.nulls_first.unwrap_or(descending) })
 }
 

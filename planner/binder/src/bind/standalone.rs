@@ -330,7 +330,7 @@ pub fn rename_table_in_expression(text: &str, table: &TableDescriptor, old_name:
     let mut edits = Edits::new(text);
     let _ = visit_expressions(&parser::parse_expression(text)?, |expr| {
         let ident = match expr {
-            ast::Expr::Identifier(row) => Some(row).filter(|_| table.position_by_name(old_name).is_none()),
+            ast::Expr::Identifier(row) => table.position_by_name(old_name).is_none().then_some(row),
             ast::Expr::CompoundIdentifier(parts) => parts.iter().nth_back(1),
             _ => None,
         };

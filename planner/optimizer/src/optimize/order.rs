@@ -289,7 +289,7 @@ impl Builder {
 
 #[cfg(test)]
 mod tests {
-    use rand::{Rng, SeedableRng, rngs::StdRng, seq::SliceRandom};
+    use rand::{RngExt, SeedableRng, rngs::StdRng, seq::SliceRandom};
     use types::{Datum, Oid, SqlType};
 
     use super::*;

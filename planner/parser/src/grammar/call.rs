@@ -4,7 +4,7 @@ use sql_error::SqlResult;
 use sqlparser::{
     ast::{
         DuplicateTreatment, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgOperator, FunctionArgumentClause,
-        FunctionArgumentList, FunctionArguments, Ident, ObjectName, OrderByExpr, Value, WindowType,
+        FunctionArgumentList, FunctionArguments, Ident, ObjectName, OrderByExpr, TypeModifier, Value, WindowType,
     },
     tokenizer::Token,
 };
@@ -148,17 +148,19 @@ impl Cursor<'_> {
 }
 
 /// Arguments as the modifiers of a type: numbers and words.
-fn modifiers(list: &FunctionArgumentList) -> Option<Vec<String>> {
+fn modifiers(list: &FunctionArgumentList) -> Option<Vec<TypeModifier>> {
     if list.duplicate_treatment.is_some() || !list.clauses.is_empty() {
         return None;
     }
     let modifier = |arg: &FunctionArg| match arg {
         FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Value(value))) => match &value.value {
-            Value::Number(digits, _) => Some(digits.clone()),
-            Value::SingleQuotedString(text) => Some(text.clone()),
+            Value::Number(digits, _) => Some(TypeModifier::Number(digits.clone(), false)),
+            Value::SingleQuotedString(text) => Some(TypeModifier::String(text.clone())),
             _ => None,
         },
-        FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Identifier(word))) => Some(crate::fold(word)),
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Identifier(word))) => {
+            Some(TypeModifier::Identifier(word.clone()))
+        }
         _ => None,
     };
     list.args.iter().map(modifier).collect()

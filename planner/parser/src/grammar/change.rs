@@ -3,8 +3,8 @@
 use sql_error::SqlResult;
 use sqlparser::{
     ast::{
-        Assignment, AssignmentTarget, Delete, Expr, FromTable, Insert, ObjectName, ObjectNamePart, Query, SelectItem,
-        Setting, Statement, TableAliasWithoutColumns, TableFactor, TableObject, TableWithJoins, Update,
+        Assignment, AssignmentTarget, Delete, Expr, FromTable, Insert, InsertOverriding, ObjectName, ObjectNamePart,
+        Query, SelectItem, Statement, TableAliasWithoutColumns, TableFactor, TableObject, TableWithJoins, Update,
         UpdateTableFromKind,
     },
     tokenizer::Token,
@@ -12,9 +12,16 @@ use sqlparser::{
 
 use super::{
     name::Place,
-    notes::{note_current_of, note_overriding, note_subscript},
+    notes::{note_current_of, note_subscript},
 };
 use crate::cursor::Cursor;
+
+struct InsertRows {
+    columns: Vec<ObjectName>,
+    overriding: Option<InsertOverriding>,
+    /// `None` for DEFAULT VALUES.
+    source: Option<Box<Query>>,
+}
 
 impl Cursor<'_> {
     pub(super) fn insert(&mut self) -> SqlResult<Statement> {
@@ -27,7 +34,7 @@ impl Cursor<'_> {
             false => None,
         };
         let mut notes = Vec::new();
-        let (columns, source) = self.insert_rows(&mut notes)?;
+        let InsertRows { columns, overriding, source } = self.insert_rows()?;
         let on = self.on_conflict(&mut notes)?;
         let returning = self.returning()?;
         Ok(Statement::Insert(Insert {
@@ -39,6 +46,8 @@ impl Cursor<'_> {
             table: TableObject::TableName(table),
             table_alias,
             columns,
+            by_name: false,
+            overriding,
             overwrite: false,
             source,
             assignments: Vec::new(),
@@ -60,10 +69,9 @@ impl Cursor<'_> {
         }))
     }
 
-    /// The columns of an INSERT and where its rows come from; no query stands for DEFAULT VALUES.
-    fn insert_rows(&mut self, notes: &mut Vec<Setting>) -> SqlResult<(Vec<ObjectName>, Option<Box<Query>>)> {
+    fn insert_rows(&mut self) -> SqlResult<InsertRows> {
         if self.take_all(&["default", "values"]) {
-            return Ok((Vec::new(), None));
+            return Ok(InsertRows { columns: Vec::new(), overriding: None, source: None });
         }
         let mut columns = Vec::new();
         if self.peek() == Some(&Token::LParen) && !self.query_behind_brackets() {
@@ -71,11 +79,10 @@ impl Cursor<'_> {
             columns = self.list(Self::target_column)?;
             self.expect_token(&Token::RParen)?;
         }
-        if let Some(system) = self.overriding()? {
-            note_overriding(notes, system);
-        }
+        let overriding =
+            self.overriding()?.map(|system| if system { InsertOverriding::System } else { InsertOverriding::User });
         let source = self.query()?;
-        Ok((columns, Some(Box::new(source))))
+        Ok(InsertRows { columns, overriding, source: Some(Box::new(source)) })
     }
 
     /// Whether the brackets that are next hold a query and not names.
@@ -146,6 +153,8 @@ impl Cursor<'_> {
         let returning = self.returning()?;
         Ok(Statement::Update(Update {
             update_token,
+            on_cluster: None,
+            settings: None,
             optimizer_hints: Vec::new(),
             table: alone(relation),
             assignments,
@@ -195,6 +204,8 @@ impl Cursor<'_> {
         let returning = self.returning()?;
         Ok(Statement::Delete(Delete {
             delete_token,
+            on_cluster: None,
+            settings: None,
             optimizer_hints: Vec::new(),
             tables: Vec::new(),
             from: FromTable::WithFromKeyword(vec![alone(relation)]),

@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 use plan::limits::too_many;
 use sql_error::SqlResult;
 use sqlparser::{
-    ast::{BinaryOperator, CastKind, Expr, Ident, NormalizationForm, UnaryOperator, Value, ValueWithSpan},
+    ast::{BinaryOperator, CastKind, Expr, Ident, InTarget, NormalizationForm, UnaryOperator, Value, ValueWithSpan},
     tokenizer::Token,
 };
 
@@ -199,7 +199,7 @@ impl Cursor<'_> {
             Infix::Collate => (Expr::Collate { expr: left, collation: self.object_name()? }, false),
             Infix::Cast => {
                 let data_type = self.type_name()?;
-                (Expr::Cast { kind: CastKind::DoubleColon, expr: left, data_type, array: false, format: None }, false)
+                (Expr::Cast { kind: CastKind::DoubleColon, expr: left, data_type, format: None }, false)
             }
         })
     }
@@ -328,9 +328,10 @@ impl Cursor<'_> {
 
     fn in_what(&mut self, expr: Box<Expr>, negated: bool) -> SqlResult<Expr> {
         self.expect_token(&Token::LParen)?;
+        let within = |target| Expr::In { expr, target, negated, global: false };
         Ok(match self.bracketed()? {
-            super::primary::Bracketed::Query(subquery) => Expr::InSubquery { expr, subquery, negated },
-            super::primary::Bracketed::Exprs(list) => Expr::InList { expr, list, negated },
+            super::primary::Bracketed::Query(subquery) => within(InTarget::Subquery(subquery)),
+            super::primary::Bracketed::Exprs(list) => within(InTarget::List(list)),
         })
     }
 
@@ -338,15 +339,7 @@ impl Cursor<'_> {
         if matches!(kind, Pattern::Similar) {
             self.expect("to")?;
             let pattern = self.operand(Level::Match.tighter(), Extent::All)?;
-            let (pattern, escape_char) = match self.escape()? {
-                // The escaped pattern is a regular expression already.
-                Some(Err(escape)) => {
-                    let op = if negated { BinaryOperator::PGRegexNotMatch } else { BinaryOperator::PGRegexMatch };
-                    let right = Box::new(escaped("similar_to_escape", pattern, escape));
-                    return Ok((Expr::BinaryOp { left: expr, op, right }, true));
-                }
-                escape => (Box::new(pattern), escape.and_then(Result::ok)),
-            };
+            let (pattern, escape_char) = (Box::new(pattern), self.escape()?);
             return Ok((Expr::SimilarTo { negated, expr, pattern, escape_char }, true));
         }
         let is_like = matches!(kind, Pattern::Like);
@@ -355,11 +348,7 @@ impl Cursor<'_> {
             return Ok((quantified, false));
         }
         let pattern = self.operand(Level::Match.tighter(), Extent::All)?;
-        let (any, escape) = (false, self.escape()?);
-        let (pattern, escape_char) = match escape {
-            Some(Err(escape)) => (Box::new(escaped("like_escape", pattern, escape)), None),
-            escape => (Box::new(pattern), escape.and_then(Result::ok)),
-        };
+        let (any, pattern, escape_char) = (false, Box::new(pattern), self.escape()?);
         Ok(match is_like {
             true => (Expr::Like { negated, any, expr, pattern, escape_char }, true),
             false => (Expr::ILike { negated, any, expr, pattern, escape_char }, true),
@@ -385,15 +374,12 @@ impl Cursor<'_> {
         Ok(None)
     }
 
-    /// `ESCAPE …` if it is next: a literal, for which the tree has a place, or anything else.
-    fn escape(&mut self) -> SqlResult<Option<Result<ValueWithSpan, Expr>>> {
+    /// `ESCAPE …` if it is next.
+    fn escape(&mut self) -> SqlResult<Option<Box<Expr>>> {
         if !self.take("escape") {
             return Ok(None);
         }
-        Ok(Some(match self.operand(Level::Match.tighter(), Extent::All)? {
-            Expr::Value(value) => Ok(value),
-            other => Err(other),
-        }))
+        Ok(Some(Box::new(self.operand(Level::Match.tighter(), Extent::All)?)))
     }
 
     fn first_operand(&mut self, extent: Extent) -> SqlResult<Expr> {
@@ -441,11 +427,6 @@ fn has_more_nodes(expr: &Expr, mut limit: usize) -> bool {
         None => ControlFlow::Break(()),
     };
     visit_expressions(expr, count).is_break()
-}
-
-/// The call that makes a pattern with an escape character of its own one with the usual one.
-fn escaped(function: &str, pattern: Expr, escape: Expr) -> Expr {
-    Expr::Function(super::call::plain(Ident::new(function), vec![pattern, escape]))
 }
 
 /// AT LOCAL, in a form that PostgreSQL 15 reads too.

@@ -4,15 +4,15 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{
         Expr, Function, FunctionArg, FunctionArguments, Ident, ObjectName, Query, TableAlias, TableAliasColumnDef,
-        TableFactor, TableFunctionArgs, TableSample, TableSampleKind, TableSampleMethod, TableSampleModifier,
-        TableSampleQuantity, TableSampleSeed, TableSampleSeedModifier, TableWithJoins,
+        TableFactor, TableFunctionArgs, TableInheritance, TableSample, TableSampleKind, TableSampleMethod,
+        TableSampleModifier, TableSampleQuantity, TableSampleSeed, TableSampleSeedModifier, TableWithJoins,
     },
     tokenizer::Token,
 };
 
 use super::{
     name::Place,
-    notes::{only, rows_from, with_columns},
+    notes::{rows_from, with_columns},
 };
 use crate::cursor::Cursor;
 
@@ -109,13 +109,14 @@ impl Cursor<'_> {
             name,
             alias: None,
             args: None,
-            with_hints: only(is_only),
+            with_hints: Vec::new(),
             version: None,
             with_ordinality: false,
             partitions: Vec::new(),
             json_path: None,
             sample: None,
-            index_hints: Vec::new(),
+            index_directives: Vec::new(),
+            inheritance: is_only.then_some(TableInheritance::Only { parenthesized: brackets }),
         })
     }
 
@@ -308,6 +309,7 @@ fn function_table(
         partitions: Vec::new(),
         json_path: None,
         sample: None,
-        index_hints: Vec::new(),
+        index_directives: Vec::new(),
+        inheritance: None,
     }
 }

@@ -6,7 +6,7 @@ use sqlparser::{
     tokenizer::Token,
 };
 
-use super::{name::Place, notes::note_using_alias};
+use super::name::Place;
 use crate::cursor::Cursor;
 
 /// What a join does with rows that have no partner.
@@ -96,10 +96,10 @@ impl Cursor<'_> {
         }
         self.expect("using")?;
         self.expect_token(&Token::LParen)?;
-        let mut columns = self.list(|cursor| Ok(ObjectName::from(vec![cursor.ident(Place::Column)?])))?;
+        let columns = self.list(|cursor| Ok(ObjectName::from(vec![cursor.ident(Place::Column)?])))?;
         self.expect_token(&Token::RParen)?;
         if self.take("as") {
-            note_using_alias(&mut columns, self.ident(Place::Column)?);
+            return Ok(JoinConstraint::UsingAlias(columns, self.ident(Place::Column)?));
         }
         Ok(JoinConstraint::Using(columns))
     }

@@ -5,7 +5,7 @@ use sql_error::SqlResult;
 use sqlparser::{
     ast::{
         Expr, Ident, Merge, MergeAction, MergeClause, MergeClauseKind, MergeInsertExpr, MergeInsertKind,
-        MergeUpdateExpr, OutputClause, Parens, Statement, Values,
+        MergeUpdateExpr, MergeUpdateKind, OutputClause, Parens, Statement, Values,
     },
     tokenizer::Token,
 };
@@ -70,17 +70,12 @@ impl Cursor<'_> {
         Ok(MergeClause { when_token, clause_kind, predicate, action })
     }
 
-    /// DO NOTHING is an UPDATE of nothing.
     fn merge_action(&mut self, kind: &MergeClauseKind) -> SqlResult<MergeAction> {
         let token = self.token();
-        let update = |assignments| MergeUpdateExpr {
-            update_token: token.clone(),
-            assignments,
-            update_predicate: None,
-            delete_predicate: None,
-        };
-        if self.take_all(&["do", "nothing"]) {
-            return Ok(MergeAction::Update(update(Vec::new())));
+        if self.take("do") {
+            let nothing_token = self.token();
+            self.expect("nothing")?;
+            return Ok(MergeAction::DoNothing { do_token: token, nothing_token });
         }
         if *kind == MergeClauseKind::NotMatched {
             self.expect("insert")?;
@@ -91,8 +86,13 @@ impl Cursor<'_> {
         }
         self.expect("update")?;
         self.expect("set")?;
-        let assignments = self.assignments()?;
-        Ok(MergeAction::Update(update(assignments)))
+        let kind = MergeUpdateKind::Set(self.assignments()?);
+        Ok(MergeAction::Update(MergeUpdateExpr {
+            update_token: token,
+            kind,
+            update_predicate: None,
+            delete_predicate: None,
+        }))
     }
 
     fn merge_insert(

@@ -7,15 +7,15 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{
         CastKind, ColumnDef, ConflictTarget, DataType, Expr, Function, FunctionArg, FunctionArgExpr, GroupByExpr,
-        GroupByWithModifier, Ident, Insert, ObjectName, ObjectNamePart, ObjectNamePartFunction, Query, Setting,
-        Subscript, TableAlias, TableAliasColumnDef, TableFactor, TableFunctionArgs, UnaryOperator, Value,
-        ValueWithSpan, WindowSpec,
+        GroupByWithModifier, Ident, Insert, InsertOverriding, ObjectName, ObjectNamePart, ObjectNamePartFunction,
+        Query, Setting, Subscript, TableAlias, TableAliasColumnDef, TableFactor, TableFunctionArgs, TableInheritance,
+        UnaryOperator, Value, ValueWithSpan, WindowSpec,
     },
     tokenizer::Span,
 };
 
 use crate::pg_syntax::{
-    Cycle, PgExpr, PgFunction, PgGroupBy, PgInsert, PgNamePart, PgQuery, PgTableFactor, PgUsing, PgWindow, Search,
+    Cycle, PgExpr, PgFunction, PgGroupBy, PgInsert, PgNamePart, PgQuery, PgTableFactor, PgWindow, Search,
 };
 
 fn note(key: &str, value: Expr) -> Setting {
@@ -85,22 +85,17 @@ pub(super) fn note_cycle(query: &mut Query, columns: Vec<Ident>, mark: Ident, va
     query.settings.get_or_insert_default().push(note(CYCLE, value));
 }
 
-const OVERRIDING: &str = "overriding";
 const CONFLICT_KEYS: &str = "conflict keys";
 const CONFLICT_CONDITION: &str = "conflict condition";
-
-pub(super) fn note_overriding(notes: &mut Vec<Setting>, system: bool) {
-    notes.push(note(OVERRIDING, Expr::Identifier(Ident::new(if system { "system" } else { "user" }))));
-}
 
 /// The target of ON CONFLICT. Where it holds more than names of columns, it becomes a note.
 pub(super) fn conflict_target(notes: &mut Vec<Setting>, keys: Vec<Expr>) -> ConflictTarget {
     let name = |key: &Expr| if let Expr::Identifier(name) = key { Some(name.clone()) } else { None };
     if let Some(names) = keys.iter().map(name).collect() {
-        return ConflictTarget::Columns(names);
+        return ConflictTarget::Columns { columns: names, predicate: None };
     }
     notes.push(note(CONFLICT_KEYS, Expr::Tuple(keys)));
-    ConflictTarget::Columns(Vec::new())
+    ConflictTarget::Columns { columns: Vec::new(), predicate: None }
 }
 
 pub(super) fn note_conflict_condition(notes: &mut Vec<Setting>, condition: Expr) {
@@ -124,13 +119,6 @@ pub(super) fn distinct_grouping() -> Vec<GroupByWithModifier> {
     vec![GroupByWithModifier::Totals]
 }
 
-const ONLY: &str = "only";
-
-/// What a table carries that was written with ONLY.
-pub(super) fn only(only: bool) -> Vec<Expr> {
-    if only { vec![Expr::Identifier(Ident::new(ONLY))] } else { Vec::new() }
-}
-
 const ROWS_FROM: &str = "rows from";
 
 /// Name and arguments of ROWS FROM (…) as of one function.
@@ -150,7 +138,7 @@ pub(super) fn with_columns(function: Expr, alias: Option<TableAlias>) -> SqlResu
     };
     let columns = alias.columns.into_iter().map(column).collect::<SqlResult<Vec<_>>>()?;
     let (kind, data_type) = (CastKind::Cast, DataType::Table(Some(columns)));
-    Ok(Expr::Cast { kind, expr: Box::new(function), data_type, array: false, format: None })
+    Ok(Expr::Cast { kind, expr: Box::new(function), data_type, format: None })
 }
 
 fn argument(arg: &FunctionArg) -> Option<&Expr> {
@@ -160,12 +148,6 @@ fn argument(arg: &FunctionArg) -> Option<&Expr> {
 /// WHERE CURRENT OF
 pub(super) fn note_current_of(cursor: Ident) -> Expr {
     Expr::Prior(Box::new(Expr::Identifier(cursor)))
-}
-
-/// USING (…) AS alias: the alias stands behind the columns, as a call.
-pub(super) fn note_using_alias(columns: &mut Vec<ObjectName>, alias: Ident) {
-    let part = ObjectNamePart::Function(ObjectNamePartFunction { name: alias, args: Vec::new() });
-    columns.push(ObjectName(vec![part]));
 }
 
 const SUBSCRIPT: &str = "index";
@@ -205,10 +187,7 @@ impl PgQuery for Query {
 
 impl PgInsert for Insert {
     fn overriding(&self) -> Option<bool> {
-        match find(self.settings.as_ref(), OVERRIDING)? {
-            Expr::Identifier(whose) => Some(whose.value == "system"),
-            _ => None,
-        }
+        self.overriding.as_ref().map(|whose| *whose == InsertOverriding::System)
     }
 
     fn conflict_keys(&self) -> Option<&[Expr]> {
@@ -246,7 +225,7 @@ impl PgGroupBy for GroupByExpr {
 
 impl PgTableFactor for TableFactor {
     fn is_only(&self) -> bool {
-        matches!(self, TableFactor::Table { with_hints, .. } if *with_hints == only(true))
+        matches!(self, TableFactor::Table { inheritance: Some(TableInheritance::Only { .. }), .. })
     }
 
     fn row_functions(&self) -> Option<Vec<&Expr>> {
@@ -293,20 +272,5 @@ impl PgNamePart for ObjectNamePart {
             true => Subscript::Slice { lower_bound: first, upper_bound: bounds.next()?, stride: None },
             false => Subscript::Index { index: first? },
         })
-    }
-}
-
-impl PgUsing for [ObjectName] {
-    fn using_columns(&self) -> (Vec<&Ident>, Option<&Ident>) {
-        let mut alias = None;
-        let mut columns = Vec::with_capacity(self.len());
-        for name in self {
-            match name.0.last() {
-                Some(ObjectNamePart::Identifier(column)) => columns.push(column),
-                Some(ObjectNamePart::Function(function)) => alias = Some(&function.name),
-                None => {}
-            }
-        }
-        (columns, alias)
     }
 }

@@ -4,7 +4,7 @@ use sql_error::SqlResult;
 use sqlparser::{
     ast::{
         AccessExpr, Array, BinaryOperator, CaseWhen, Expr, Function, FunctionArguments, Ident, ObjectName,
-        ObjectNamePart, Query, Subscript, Value, helpers::attached_token::AttachedToken,
+        ObjectNamePart, Query, Subscript, TypeModifier, Value, helpers::attached_token::AttachedToken,
     },
     tokenizer::Token,
 };
@@ -311,7 +311,7 @@ impl Cursor<'_> {
     }
 
     /// `type 'literal'` whose name was read.
-    pub(super) fn string_of_type(&mut self, name: ObjectName, modifiers: Vec<String>) -> SqlResult<Expr> {
+    pub(super) fn string_of_type(&mut self, name: ObjectName, modifiers: Vec<TypeModifier>) -> SqlResult<Expr> {
         let data_type = super::type_name::named(name, modifiers);
         self.string_typed(data_type)
     }

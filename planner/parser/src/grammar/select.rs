@@ -161,7 +161,8 @@ impl Cursor<'_> {
         }
         let unlogged = !temporary && self.take("unlogged");
         let table = self.take("table");
-        Ok(SelectInto { temporary, unlogged, table, name: self.object_name()? })
+        let name = self.object_name()?.0.iter().filter_map(|part| part.as_ident().cloned()).collect();
+        Ok(SelectInto { temporary, unlogged, table, targets: vec![Expr::CompoundIdentifier(name)] })
     }
 
     fn group_by(&mut self) -> SqlResult<GroupByExpr> {

@@ -84,7 +84,7 @@ impl Cursor<'_> {
         let expr = Box::new(self.expr()?);
         self.expect("as")?;
         let data_type = self.type_name()?;
-        self.closed(Expr::Cast { kind: CastKind::Cast, expr, data_type, array: false, format: None })
+        self.closed(Expr::Cast { kind: CastKind::Cast, expr, data_type, format: None })
     }
 
     /// A call of at least one argument, or of two.

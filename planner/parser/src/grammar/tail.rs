@@ -5,7 +5,7 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{
         Expr, Fetch, LimitClause, LockClause, NonBlock, Offset, OffsetRows, OrderBy, OrderByExpr, OrderByKind,
-        OrderByOptions, Query, SetExpr, UnaryOperator, With,
+        OrderByOptions, OrderBySort, Query, SetExpr, UnaryOperator, With,
     },
     tokenizer::Token,
 };
@@ -38,23 +38,23 @@ impl Cursor<'_> {
         self.expect("by")?;
         self.list(|cursor| {
             let expr = cursor.expr()?;
-            let asc = cursor.direction()?;
+            let sort = cursor.direction()?;
             let nulls_first = match () {
                 () if cursor.take_all(&["nulls", "first"]) => Some(true),
                 () if cursor.take_all(&["nulls", "last"]) => Some(false),
                 () => None,
             };
-            Ok(OrderByExpr { expr, options: OrderByOptions { asc, nulls_first }, with_fill: None })
+            Ok(OrderByExpr { expr, options: OrderByOptions { sort, nulls_first }, with_fill: None })
         })
     }
 
     /// ASC, DESC, or USING with the operator of one of them.
-    fn direction(&mut self) -> SqlResult<Option<bool>> {
+    fn direction(&mut self) -> SqlResult<Option<OrderBySort>> {
         if self.take("asc") {
-            return Ok(Some(true));
+            return Ok(Some(OrderBySort::Asc));
         }
         if self.take("desc") {
-            return Ok(Some(false));
+            return Ok(Some(OrderBySort::Desc));
         }
         if !self.take("using") {
             return Ok(None);
@@ -71,8 +71,8 @@ impl Cursor<'_> {
         };
         match symbol.as_str() {
             // Text is in the order of its bytes, which is the one that the operators with tildes ask for.
-            "<" | "~<~" => Ok(Some(true)),
-            ">" | "~>~" => Ok(Some(false)),
+            "<" | "~<~" => Ok(Some(OrderBySort::Asc)),
+            ">" | "~>~" => Ok(Some(OrderBySort::Desc)),
             _ => {
                 let message = format!("operator {symbol} is not a valid ordering operator");
                 let hint = "Ordering operators must be \"<\" or \">\" members of btree operator families.";

@@ -4,9 +4,9 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::{
     ast::{
         ArrayElemTypeDef, CharacterLength, DataType, DateTimeField, ExactNumberInfo, Expr, Interval, IntervalFields,
-        ObjectName, TimezoneInfo, TypedString,
+        ObjectName, TimezoneInfo, TypeModifier, TypedString,
     },
-    tokenizer::Token,
+    tokenizer::{Span, Token},
 };
 
 use super::{name::Place, primary::is_string};
@@ -35,7 +35,7 @@ pub(crate) const TYPES: [&str; 18] = [
 ];
 
 /// A type of a name that is no keyword.
-pub(super) fn named(name: ObjectName, modifiers: Vec<String>) -> DataType {
+pub(super) fn named(name: ObjectName, modifiers: Vec<TypeModifier>) -> DataType {
     let plain = match name.0.as_slice() {
         [part] if modifiers.is_empty() => part.as_ident().filter(|ident| ident.quote_style.is_none()),
         _ => None,
@@ -134,17 +134,18 @@ impl Cursor<'_> {
     }
 
     /// `3, 2)`, behind the opening bracket.
-    fn type_modifiers(&mut self) -> SqlResult<Vec<String>> {
+    fn type_modifiers(&mut self) -> SqlResult<Vec<TypeModifier>> {
         let modifiers = self.list(|cursor| {
             let negative = cursor.take_token(&Token::Minus);
+            let sign = if negative { "-" } else { "" };
             let modifier = match cursor.peek() {
-                Some(Token::Number(digits, _)) => digits.clone(),
-                Some(Token::SingleQuotedString(text)) if !negative => text.clone(),
-                Some(Token::Word(word)) if !negative => word.value.clone(),
+                Some(Token::Number(digits, _)) => TypeModifier::Number(format!("{sign}{digits}"), false),
+                Some(Token::SingleQuotedString(text)) if !negative => TypeModifier::String(text.clone()),
+                Some(Token::Word(word)) if !negative => TypeModifier::Identifier(word.to_ident(Span::empty())),
                 _ => return cursor.error(),
             };
             cursor.next();
-            Ok(if negative { format!("-{modifier}") } else { modifier })
+            Ok(modifier)
         })?;
         self.expect_token(&Token::RParen)?;
         Ok(modifiers)

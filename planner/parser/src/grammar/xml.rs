@@ -42,9 +42,7 @@ impl Cursor<'_> {
         let call = self.closed(Expr::Function(call::plain(name, args)))?;
         Ok(Some(match data_type {
             None => call,
-            Some(data_type) => {
-                Expr::Cast { kind: CastKind::Cast, expr: Box::new(call), data_type, array: false, format: None }
-            }
+            Some(data_type) => Expr::Cast { kind: CastKind::Cast, expr: Box::new(call), data_type, format: None },
         }))
     }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use binder::stepwise::{Binder, Scope};
 use catalog::Descriptor;
-use parser::{fold, pg_syntax::PgUsing};
+use parser::fold;
 use resolver::{names::Relation, output_names::output_name};
 use sql_error::SqlResult;
 use sqlparser::ast::{self, JoinConstraint, JoinOperator as J, TableFactor};
@@ -149,7 +149,7 @@ impl QueryWriter<'_, '_> {
 /// The name that USING gives to the columns that it compares.
 pub(super) fn merged_alias(join: &ast::Join) -> Option<&ast::Ident> {
     match constraint_of(&join.join_operator)? {
-        JoinConstraint::Using(columns) => columns.using_columns().1,
+        JoinConstraint::UsingAlias(_, alias) => Some(alias),
         _ => None,
     }
 }
@@ -170,7 +170,7 @@ fn constraint_of(operator: &J) -> Option<&JoinConstraint> {
 /// Columns that a join compares by name.
 pub(super) fn merged_names(binder: &mut Binder<'_>, item: &ast::TableWithJoins, at: usize) -> SqlResult<Vec<String>> {
     match constraint_of(&item.joins[at].join_operator) {
-        Some(JoinConstraint::Using(columns)) => {
+        Some(JoinConstraint::Using(columns) | JoinConstraint::UsingAlias(columns, _)) => {
             Ok(columns.iter().filter_map(|name| name.0.last()?.as_ident()).map(fold).collect())
         }
         Some(JoinConstraint::Natural) => natural_names(binder, item, at),

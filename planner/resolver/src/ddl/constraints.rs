@@ -96,7 +96,8 @@ impl Resolver<'_> {
                 when = of_key(using.characteristics.as_ref())?;
                 (&using.name, ConstraintDefinitionKind::UsingIndex { primary: false, index: fold(&using.index_name) })
             }
-            TableConstraint::Index(_) | TableConstraint::FulltextOrSpatial(_) => {
+            // The parser reads EXCLUDE before, where it may stand.
+            TableConstraint::Index(_) | TableConstraint::FulltextOrSpatial(_) | TableConstraint::Exclude(_) => {
                 return Err(SqlError::new(SqlState::SyntaxError, format!("syntax error at or near \"{constraint}\"")));
             }
         };

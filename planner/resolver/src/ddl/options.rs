@@ -87,9 +87,12 @@ fn invalid_value(name: &str, text: &str) -> SqlError {
 
 /// An option; one without a value is switched on.
 pub(crate) fn name_and_value(option: &SqlOption) -> SqlResult<(String, String)> {
+    let dotted = |name: &ast::ObjectName| {
+        name.0.iter().filter_map(|part| part.as_ident()).map(fold).collect::<Vec<_>>().join(".")
+    };
     match option {
-        SqlOption::KeyValue { key, value } => Ok((fold(key), option_text(value))),
-        SqlOption::Ident(name) => Ok((fold(name), "true".to_owned())),
+        SqlOption::KeyValue { key, value } => Ok((dotted(key), option_text(value))),
+        SqlOption::Ident(name) => Ok((dotted(name), "true".to_owned())),
         other => Err(unrecognized(&other.to_string())),
     }
 }

@@ -6,7 +6,7 @@ use std::{
 };
 
 use nu_ansi_term::{Color, Style};
-use reedline::{Completer, Highlighter, Span, StyledText, Suggestion, ValidationResult, Validator};
+use reedline::{Completer, CompletionResult, Highlighter, Span, StyledText, Suggestion, ValidationResult, Validator};
 
 use crate::{
     command::COMMANDS,
@@ -108,11 +108,11 @@ impl Assistant {
 }
 
 impl Completer for Assistant {
-    fn complete(&mut self, line: &str, at: usize) -> Vec<Suggestion> {
+    fn complete(&mut self, line: &str, at: usize) -> CompletionResult {
         let (begin, found) = self.0.completions(&line[..at]);
         let suggestion =
             |value| Suggestion { value, span: Span::new(begin, at), append_whitespace: true, ..Suggestion::default() };
-        found.into_iter().map(suggestion).collect()
+        CompletionResult::fresh(found.into_iter().map(suggestion).collect::<Vec<_>>())
     }
 }
 

@@ -8,7 +8,7 @@ use std::{
 };
 
 use reedline::{
-    ColumnarMenu, Emacs, FileBackedHistory, KeyCode, KeyModifiers, Prompt as EditorPrompt, PromptEditMode,
+    ColumnarMenu, Emacs, FileBackedHistory, KeyCode, KeyModifiers, MenuBuilder, Prompt as EditorPrompt, PromptEditMode,
     PromptHistorySearch, PromptHistorySearchStatus, Reedline, ReedlineEvent, ReedlineMenu, Signal,
     default_emacs_keybindings,
 };
@@ -43,7 +43,7 @@ impl Terminal {
     pub(crate) fn new() -> Self {
         let names = Names::default();
         let is_plain = std::env::var_os("TERM").is_none_or(|kind| kind == "dumb") || !io::stderr().is_terminal();
-        let editors = (!is_plain).then(|| Editors { statements: editor(&names), data: Reedline::create() });
+        let editors = (!is_plain).then(|| Editors { statements: editor(&names), data: line_editor() });
         Self { editors, names }
     }
 
@@ -60,16 +60,15 @@ impl Terminal {
         let Some(editors) = &mut self.editors else { return Self::plain(plain) };
         let editor = if is_data { &mut editors.data } else { &mut editors.statements };
         for _ in 0..ASKED {
-            // Pasted lines wait for Enter, like typed ones. Terminals that cannot tell them apart run them at once.
-            drop(editor.enable_bracketed_paste());
             match editor.read_line(prompt) {
                 Ok(Signal::Success(text)) => {
                     // Without a place for it history lasts as long as the terminal.
                     drop(editor.sync_history());
                     return Ok(Line::Text(text + "\n"));
                 }
-                Ok(Signal::CtrlC) => return Ok(Line::Nothing),
                 Ok(Signal::CtrlD) => return Ok(Line::End),
+                // Ctrl-C: the editors are set up for no other signal.
+                Ok(_) => return Ok(Line::Nothing),
                 // The terminal has not told in time where its cursor is.
                 Err(_) => {}
             }
@@ -98,6 +97,11 @@ impl Lines for Terminal {
     }
 }
 
+/// Pasted lines wait for Enter, like typed ones. Terminals that cannot tell them apart run them at once.
+fn line_editor() -> Reedline {
+    Reedline::create().use_bracketed_paste(true)
+}
+
 fn editor(names: &Names) -> Reedline {
     let assistant = || Box::new(Assistant::new(names.clone()));
     let mut keys = default_emacs_keybindings();
@@ -106,13 +110,11 @@ fn editor(names: &Names) -> Reedline {
     keys.add_binding(KeyModifiers::SHIFT, KeyCode::BackTab, ReedlineEvent::MenuPrevious);
     // What is typed while a statement runs ends its lines so.
     keys.add_binding(KeyModifiers::CONTROL, KeyCode::Char('j'), ReedlineEvent::Enter);
-    let editor = Reedline::create()
+    let editor = line_editor()
         .with_completer(assistant())
         .with_quick_completions(true)
         .with_partial_completions(true)
-        .with_menu(ReedlineMenu::EngineCompleter(Box::new(
-            ColumnarMenu::default().with_name(MENU).with_marker(String::new()),
-        )))
+        .with_menu(ReedlineMenu::EngineCompleter(Box::new(ColumnarMenu::default().with_name(MENU).with_marker(""))))
         .with_edit_mode(Box::new(Emacs::new(keys)))
         .with_highlighter(Box::new(Painter))
         .with_validator(Box::new(Wholeness))

@@ -56,7 +56,7 @@ async fn answer(client: &Client, (query, is_ordered): &(String, bool)) -> Answer
 /// The number of rows, and FNV-1a of the query with them.
 fn digest(query: &str, answer: &Answer) -> String {
     let Ok(rows) = answer else { return "error".to_owned() };
-    let bytes = query.bytes().chain(rows.iter().flat_map(|row| row.bytes().chain([b'\n'])));
+    let bytes = query.bytes().chain(rows.iter().flat_map(|row| row.bytes().chain(*b"\n")));
     let hash = bytes.fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
     format!("{} {hash:08x}", rows.len())
 }

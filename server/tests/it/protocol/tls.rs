@@ -33,7 +33,7 @@ fn server_with(directory: Directory, more: &[&str]) -> (Process, Arc<ClientConfi
 
     let mut roots = RootCertStore::empty();
     roots.add(made.cert.der().clone()).expect("a certificate");
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(tls_provider::provider());
     let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
     let config = builder.expect("known versions").with_root_certificates(roots).with_no_client_auth();
     (process, Arc::new(config))

@@ -3,7 +3,7 @@
 //! Every write that depends on a read is made under that row's lock, so the conditions hold at READ COMMITTED too. Rows are
 //! locked in one order, so there are no deadlocks.
 
-use rand::{Rng, rngs::SmallRng};
+use rand::{RngExt, rngs::SmallRng};
 
 use crate::{Error, Script, Workload, session::Session};
 

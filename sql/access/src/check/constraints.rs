@@ -30,7 +30,7 @@ impl<'a> TableCheck<'a> {
             let (row, unreadable) = self.reader.decode_readable(&mut decoder, &row_key, stored).await?;
             let (found, mut is_typed) = ((&row_key[..], &row[..]), true);
             for ((column, value), demands) in self.table.columns.iter().zip(&row).zip(&demands) {
-                if !self.check_type(column, Some(value).filter(|_| !unreadable.contains(&column.id)), found) {
+                if !self.check_type(column, (!unreadable.contains(&column.id)).then_some(value), found) {
                     is_typed = false;
                 } else if column.not_null && value.is_null() {
                     self.violated((&column.name, Problem::NullValue), "The column is NULL in", found);

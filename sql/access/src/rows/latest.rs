@@ -143,7 +143,7 @@ async fn advance(
     let prefixes: Vec<Bytes> = open.iter().flat_map(prefixes).collect();
     let histories = txn.deletions(&prefixes, since).await?;
     let mut moved = Vec::new();
-    for ((at, since), history) in open.into_iter().zip(histories.chunks_exact(2)) {
+    for ((at, since), history) in open.into_iter().zip(histories.as_chunks::<2>().0) {
         let (key, row) = &mut rows[at];
         let next = next_change(key, since, &history[0], &history[1])?;
         if next == Next::Stayed && row.value.is_some() {

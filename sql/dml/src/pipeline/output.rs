@@ -58,7 +58,7 @@ impl Pipeline<'_> {
             let old = (row.step != Step::Insert).then(|| row.named_old(target));
             versions.append(
                 &mut input,
-                [old.as_deref(), Some(&own[..]).filter(|_| !row.step.deletes())],
+                [old.as_deref(), (!row.step.deletes()).then_some(&own[..])],
                 Datum::Bool(true),
                 Datum::Null,
             );

@@ -103,7 +103,7 @@ impl Effects {
     }
 
     pub(crate) fn of_routine(routine: &RoutineDescriptor, catalog: &Catalog) -> Self {
-        let volatility = Some(routine.volatility).filter(|_| !triggers::only_computes(routine, catalog));
+        let volatility = (!triggers::only_computes(routine, catalog)).then_some(routine.volatility);
         let (reads_snapshot, sees_writes) =
             (volatility == Some(Volatility::Stable), volatility == Some(Volatility::Volatile));
         Self { runs: true, reads_snapshot, sees_writes }

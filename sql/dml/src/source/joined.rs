@@ -94,8 +94,7 @@ impl JoinedSource {
         let deletes = pipeline.plan.actions.iter().any(|action| action.event == TriggerEvent::Delete);
         let lock = LockRequest::waiting(if deletes { LockMode::Update } else { LockMode::NoKeyUpdate });
         let locker = if pipeline.plan.is_merge { Locker::Merge } else { Locker::Change };
-        let reading =
-            Reading::All(Some(&self.kept).filter(|_| !pipeline.plan.is_merge && self.target.members.is_none()));
+        let reading = Reading::All((!pipeline.plan.is_merge && self.target.members.is_none()).then_some(&self.kept));
         let (locks, reads_intents) = (vec![(vec![self.target.reference], lock)], pipeline.host.txn().is_large());
         let mut running =
             LockingQuery::start(pipeline.host, (&self.query, reading), (locker, locks), pipeline.at.params).await?;

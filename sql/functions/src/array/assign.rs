@@ -25,7 +25,7 @@ static ASSIGN: Function =
             Datum::Array(array) => Arc::clone(array),
             _ => Arc::new(ArrayValue { element: Oid(*element), dims: Vec::new(), values: Vec::new() }),
         };
-        let bounds = bounds.chunks_exact(4).map(read_bounds).collect::<SqlResult<Vec<_>>>()?;
+        let bounds = bounds.as_chunks::<4>().0.iter().map(|four| read_bounds(four)).collect::<SqlResult<Vec<_>>>()?;
         match (slice, value) {
             (false, value) => replace_element(&array, &bounds, value),
             (true, Datum::Array(source)) => replace_slice(&array, &bounds, source),

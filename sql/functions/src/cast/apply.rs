@@ -148,6 +148,9 @@ fn through_text(text: &str, to: SqlType, context: CastContext, env: &EvalContext
 
 /// Conversions between numbers; `None` if the value or the target is none.
 fn to_number(value: &Datum, to: Oid) -> SqlResult<Option<Datum>> {
+    if !is_number(value) {
+        return Ok(None);
+    }
     Ok(Some(match to {
         Oid::INT2 => Datum::Int2(narrow(to_integer(value, "smallint")?, "smallint")?),
         Oid::INT4 => Datum::Int4(narrow(to_integer(value, "integer")?, "integer")?),
@@ -192,8 +195,7 @@ fn to_number(value: &Datum, to: Oid) -> SqlResult<Option<Datum>> {
             _ => return Ok(None),
         },
         _ => return Ok(None),
-    })
-    .filter(|_| is_number(value)))
+    }))
 }
 
 fn is_infinity(value: &Datum) -> bool {

@@ -3,9 +3,9 @@
 use aes::{
     Aes128, Aes192, Aes256,
     cipher::{
-        Block, BlockCipher, BlockDecryptMut, BlockEncryptMut, InnerIvInit, KeyInit,
+        Block, BlockCipherDecrypt, BlockCipherEncrypt, BlockModeDecrypt, BlockModeEncrypt, InnerIvInit, KeyInit,
         block_padding::{NoPadding, Padding, Pkcs7},
-        crypto_common::InnerInit,
+        common::InnerInit,
     },
 };
 use blowfish::Blowfish;
@@ -42,17 +42,17 @@ struct Job<'a> {
 
 impl Job<'_> {
     /// `None` if the data or the key do not fit.
-    fn with<C: BlockCipher + BlockEncryptMut + BlockDecryptMut + KeyInit>(self, key: &[u8]) -> Option<Vec<u8>> {
+    fn with<C: BlockCipherEncrypt + BlockCipherDecrypt + KeyInit>(self, key: &[u8]) -> Option<Vec<u8>> {
         let cipher = C::new_from_slice(key).ok()?;
         if self.is_padded { self.padded::<C, Pkcs7>(cipher) } else { self.padded::<C, NoPadding>(cipher) }
     }
 
     fn padded<C, P>(self, cipher: C) -> Option<Vec<u8>>
     where
-        C: BlockCipher + BlockEncryptMut + BlockDecryptMut,
-        P: Padding<C::BlockSize>,
+        C: BlockCipherEncrypt + BlockCipherDecrypt,
+        P: Padding,
     {
-        let iv = self.iv.map(|iv| Block::<C>::clone_from_slice(&fitted(iv, C::block_size())));
+        let iv = self.iv.map(|iv| Block::<C>::from_fn(|at| iv.get(at).copied().unwrap_or(0)));
         let mut buffer = fitted(self.data, self.data.len() + C::block_size());
         let length = match (self.direction, iv) {
             (Direction::Encrypt, Some(iv)) => {
@@ -74,20 +74,20 @@ impl Job<'_> {
     }
 
     /// Answers the length of the result.
-    fn encrypt<M: BlockEncryptMut, P: Padding<M::BlockSize>>(self, mut mode: M, buffer: &mut [u8]) -> Option<usize> {
+    fn encrypt<M: BlockModeEncrypt, P: Padding>(self, mut mode: M, buffer: &mut [u8]) -> Option<usize> {
         let (head, tail) = buffer.split_at_mut(self.head_bytes(M::block_size()));
-        for block in head.chunks_exact_mut(M::block_size()).polled() {
-            mode.encrypt_block_mut(Block::<M>::from_mut_slice(block));
+        for block in Block::<M>::slice_as_chunks_mut(head).0.iter_mut().polled() {
+            mode.encrypt_block(block);
         }
-        Some(head.len() + mode.encrypt_padded_mut::<P>(tail, self.data.len() - head.len()).ok()?.len())
+        Some(head.len() + mode.encrypt_padded::<P>(tail, self.data.len() - head.len()).ok()?.len())
     }
 
-    fn decrypt<M: BlockDecryptMut, P: Padding<M::BlockSize>>(self, mut mode: M, buffer: &mut [u8]) -> Option<usize> {
+    fn decrypt<M: BlockModeDecrypt, P: Padding>(self, mut mode: M, buffer: &mut [u8]) -> Option<usize> {
         let (head, tail) = buffer[..self.data.len()].split_at_mut(self.head_bytes(M::block_size()));
-        for block in head.chunks_exact_mut(M::block_size()).polled() {
-            mode.decrypt_block_mut(Block::<M>::from_mut_slice(block));
+        for block in Block::<M>::slice_as_chunks_mut(head).0.iter_mut().polled() {
+            mode.decrypt_block(block);
         }
-        Some(head.len() + mode.decrypt_padded_mut::<P>(tail).ok()?.len())
+        Some(head.len() + mode.decrypt_padded::<P>(tail).ok()?.len())
     }
 }
 

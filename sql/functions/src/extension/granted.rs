@@ -2,7 +2,7 @@
 //!
 //! They are there without CREATE EXTENSION, which only notes that it was said.
 
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use md5::Md5;
 use sha1::Sha1;
 use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
@@ -88,8 +88,8 @@ fn digest(data: &[u8], algorithm: &str) -> SqlResult<Vec<u8>> {
     })
 }
 
-fn sign<M: Mac + hmac::digest::KeyInit>(data: &[u8], key: &[u8]) -> SqlResult<Vec<u8>> {
-    let mac = <M as Mac>::new_from_slice(key).map_err(|_| SqlError::internal("a key has no length that fits"))?;
+fn sign<M: Mac + KeyInit>(data: &[u8], key: &[u8]) -> SqlResult<Vec<u8>> {
+    let mac = M::new_from_slice(key).map_err(|_| SqlError::internal("a key has no length that fits"))?;
     Ok(mac.chain_update(data).finalize().into_bytes().to_vec())
 }
 

@@ -51,7 +51,7 @@ pub(crate) fn from_array(array: &ArrayValue) -> SqlResult<Hstore> {
         [_, _] => return Err(bad_shape("array must have two columns")),
         _ => return Err(bad_shape("wrong number of array subscripts")),
     }
-    let pairs = array.values.chunks_exact(2).map(|both| pair(&both[0], &both[1]));
+    let pairs = array.values.as_chunks().0.iter().map(|[key, value]| pair(key, value));
     pairs.collect::<SqlResult<_>>().map(Hstore::new)
 }
 

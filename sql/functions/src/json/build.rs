@@ -53,7 +53,7 @@ fn build_object(env: &EvalContext, args: &[Datum], name: &str) -> SqlResult<Datu
             .with_hint(format!("The arguments of {name}() must consist of alternating keys and values.")));
     }
     let mut out = String::from("{");
-    for (at, pair) in args.chunks_exact(2).enumerate() {
+    for (at, pair) in args.as_chunks::<2>().0.iter().enumerate() {
         if pair[0].is_null() {
             return Err(if name == "json_build_object" {
                 invalid(format!("argument {} cannot be null", at * 2 + 1)).with_hint("Object keys should be text.")
@@ -120,7 +120,7 @@ fn object(args: &[Datum]) -> SqlResult<Datum> {
         [_, _] => return Err(subscripts("array must have two columns")),
         _ => return Err(subscripts("wrong number of array subscripts")),
     }
-    object_of(array.values.chunks_exact(2).map(|pair| (&pair[0], &pair[1])))
+    object_of(array.values.as_chunks().0.iter().map(|[key, value]| (key, value)))
 }
 
 fn object_of_two(args: &[Datum]) -> SqlResult<Datum> {

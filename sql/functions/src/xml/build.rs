@@ -32,7 +32,7 @@ fn element(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
     let length = usize::try_from(*count).unwrap_or(usize::MAX).saturating_mul(2);
     let Some((attributes, contents)) = rest.split_at_checked(length) else { return Err(mismatch(args)) };
     let mut out = format!("<{name}");
-    for pair in attributes.chunks_exact(2) {
+    for pair in attributes.as_chunks::<2>().0 {
         let [Datum::Text(attribute), value] = pair else { return Err(mismatch(pair)) };
         if !value.is_null() {
             out.push_str(&format!(" {attribute}=\"{}\"", escape_attribute(&plain(env, value)?)));

@@ -37,7 +37,7 @@ fn with_namespaces<R>(array: Option<&ArrayValue>, ask: impl FnOnce(&Namespaces<'
         return Err(SqlError::new(SqlState::DataException, message).with_detail(detail));
     }
     let names = texts(array)?;
-    ask(&names.chunks_exact(2).map(|pair| (pair[0], pair[1])).collect::<Vec<_>>())
+    ask(&names.as_chunks().0.iter().map(|&[prefix, uri]| (prefix, uri)).collect::<Vec<_>>())
 }
 
 /// Path, document and, if there are any, namespaces.

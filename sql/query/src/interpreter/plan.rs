@@ -238,8 +238,7 @@ impl RowPlan {
         context: &eval::Context<'_>,
         profile: Option<&Profile>,
     ) -> SqlResult<Option<Rows>> {
-        let is_paused =
-            self.pause.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok();
+        let is_paused = self.pause.try_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok();
         if is_paused {
             return Ok(None);
         }

@@ -311,7 +311,7 @@ fn named(exprs: impl Iterator<Item = LogicalExpr>, schema: &DFSchema) -> Vec<Log
     exprs.zip(schema.fields()).map(|(expr, field)| expr.alias(field.name())).collect()
 }
 
-fn limited(plan: LogicalPlan, skip: usize, fetch: Option<usize>) -> LogicalPlan {
+pub(super) fn limited(plan: LogicalPlan, skip: usize, fetch: Option<usize>) -> LogicalPlan {
     let count = |rows: usize| Box::new(lit(rows as i64));
     LogicalPlan::Limit(Limit { skip: Some(count(skip)), fetch: fetch.map(count), input: Arc::new(plan) })
 }

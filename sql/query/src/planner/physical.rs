@@ -78,7 +78,7 @@ impl Physical<'_> {
     fn scan(&self, scan: &TableScan) -> SqlResult<Lowered> {
         let provider = source_as_provider(&scan.source).map_err(failed)?;
         let session = &self.lower.statement.queries.rules.session;
-        let plan = provider.scan(session, scan.projection.as_ref(), &scan.filters, scan.fetch).now_or_never();
+        let plan = provider.scan(session, scan.projection.as_deref(), &scan.filters, scan.fetch).now_or_never();
         let plan = plan.ok_or_else(|| SqlError::internal("planning a scan has waited"))?.map_err(failed)?;
         let note = provider.downcast_ref::<ShardTableProvider>().map(ShardTableProvider::take_note);
         Ok(Lowered { plan, note: note.unwrap_or_default() })

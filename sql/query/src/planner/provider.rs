@@ -125,11 +125,11 @@ impl TableProvider for ShardTableProvider {
     async fn scan(
         &self,
         _: &dyn Session,
-        projection: Option<&Vec<usize>>,
+        projection: Option<&[usize]>,
         filters: &[LogicalExpr],
         limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
-        let Lowered { plan, note } = self.read(projection.map(Vec::as_slice), filters, limit).map_err(to_datafusion)?;
+        let Lowered { plan, note } = self.read(projection, filters, limit).map_err(to_datafusion)?;
         if let Some(kept) = &self.note {
             *kept.lock() = note;
         }

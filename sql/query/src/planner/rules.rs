@@ -10,10 +10,12 @@ use datafusion::{
     common::{
         Result,
         tree_node::{Transformed, TreeNode},
+        utils::combine_limit,
     },
     execution::{SessionState, SessionStateBuilder},
     logical_expr::{
-        Filter, InvariantLevel, LogicalPlan, TableProviderFilterPushDown as Support, utils::split_conjunction,
+        FetchType, Filter, InvariantLevel, Limit, LogicalPlan, SkipType, Sort, TableProviderFilterPushDown as Support,
+        utils::split_conjunction,
     },
     optimizer::{
         ApplyOrder, OptimizerConfig, OptimizerRule, optimize_projections::OptimizeProjections,
@@ -22,7 +24,7 @@ use datafusion::{
 };
 use sql_error::SqlResult;
 
-use super::expr::conjunction;
+use super::{expr::conjunction, logical::limited};
 use crate::context::failed;
 
 /// Nodes and columns of the largest plan whose projections are pruned. That rule is quadratic in a node's columns, cannot be
@@ -47,14 +49,11 @@ impl Rules {
         Self { session: SessionStateBuilder::new().build() }
     }
 
-    /// Each rule runs once: a second pass would merge each Limit into the Sort below it, which only takes its count as a hint.
-    /// DataFusion's driver would hash the plan twice to find a fixed point, which takes as long as the rules.
+    /// Each rule runs once. DataFusion's driver would hash the plan twice to find a fixed point, which takes as long as the rules.
     pub(super) fn apply(&self, mut plan: LogicalPlan, pruning: Pruning) -> SqlResult<LogicalPlan> {
         let prunes = pruning == Pruning::Applied && size(&plan) <= PRUNED_SIZE_MAX;
-        for rule in [&PushFiltersIntoScans as &dyn OptimizerRule, &PushDownLimit::new()] {
-            debug_assert_eq!(rule.apply_order(), Some(ApplyOrder::TopDown));
-            plan = plan.transform_down(|node| rule.rewrite(node, &self.session)).map_err(failed)?.data;
-        }
+        plan = plan.transform_down(|node| PushFiltersIntoScans.rewrite(node, &self.session)).map_err(failed)?.data;
+        plan = plan.transform_down(|node| push_limit(node, &self.session)).map_err(failed)?.data;
         if prunes {
             plan = OptimizeProjections::new().rewrite(plan, &self.session).map_err(failed)?.data;
         }
@@ -63,6 +62,33 @@ impl Rules {
         }
         Ok(plan)
     }
+}
+
+/// DataFusion's limit pushdown, except at a Sort. There it would drop the Limit, though the Sort takes its count only as a hint, and
+/// copy the Sort below an outer join, which the shards could then no longer run.
+fn push_limit(plan: LogicalPlan, config: &dyn OptimizerConfig) -> Result<Transformed<LogicalPlan>> {
+    let LogicalPlan::Limit(limit) = &plan else { return Ok(Transformed::no(plan)) };
+    let Some((skip, fetch)) = counts(limit)? else { return Ok(Transformed::no(plan)) };
+    match &*limit.input {
+        LogicalPlan::Limit(inner) if let Some((inner_skip, inner_fetch)) = counts(inner)? => {
+            let (skip, fetch) = combine_limit(skip, fetch, inner_skip, inner_fetch);
+            let merged = limited(LogicalPlan::clone(&inner.input), skip, fetch);
+            Ok(Transformed::yes(push_limit(merged, config)?.data))
+        }
+        LogicalPlan::Sort(sort) => {
+            let sort = Sort { fetch: fetch.map(|fetch| fetch.saturating_add(skip)), ..sort.clone() };
+            Ok(Transformed::yes(limited(LogicalPlan::Sort(sort), skip, fetch)))
+        }
+        _ => PushDownLimit::new().rewrite(plan, config),
+    }
+}
+
+/// OFFSET and LIMIT, if they are constants.
+fn counts(limit: &Limit) -> Result<Option<(usize, Option<usize>)>> {
+    Ok(match (limit.get_skip_type()?, limit.get_fetch_type()?) {
+        (SkipType::Literal(skip), FetchType::Literal(fetch)) => Some((skip, fetch)),
+        _ => None,
+    })
 }
 
 fn size(plan: &LogicalPlan) -> usize {

@@ -14,7 +14,7 @@ use proto::{
     NodeId,
     kv::{self as wire, failure},
 };
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use sql_error::SqlResult;
 use types::Datum;
 

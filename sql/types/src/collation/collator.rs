@@ -139,7 +139,7 @@ mod tests {
             digest.update(key);
         }
         assert_eq!(
-            (VERSION, format!("{:x}", digest.finalize()).as_str()),
+            (VERSION, hex::encode(digest.finalize()).as_str()),
             ("icu4x-2.4", "6e833ee5d84b25b736ac856bbe5b60b3")
         );
     }

@@ -26,7 +26,7 @@ fn parse_hex(hex: &str) -> SqlResult<Vec<u8>> {
     if digits.len() % 2 != 0 {
         return Err(invalid("invalid hexadecimal data: odd number of digits".to_owned()));
     }
-    Ok(digits.chunks_exact(2).map(|pair| pair[0] << 4 | pair[1]).collect())
+    Ok(digits.as_chunks().0.iter().map(|[high, low]| high << 4 | low).collect())
 }
 
 /// Reads the escape form.

@@ -19,10 +19,12 @@
 
 pub mod content;
 pub mod control;
+mod library;
 pub mod names;
 mod restore;
 mod tree;
 
+pub use library::{LIBRARY, built_library};
 pub use restore::{Loss, Restored, restore};
 
 /// The stream of [`names::NameRecord`]s.

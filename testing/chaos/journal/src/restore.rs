@@ -6,7 +6,7 @@ use std::{
     path::Path,
 };
 
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 
 use crate::{
     CONTENT_SUFFIX, NAMES,

@@ -1,6 +1,6 @@
 //! A client that makes transactions of random statements in a schema of its own, and compares it with the model.
 
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use tokio_postgres::{Client, SimpleQueryMessage};
 
 use super::{

@@ -9,7 +9,7 @@
 
 use std::{collections::BTreeMap, fmt, time::Duration};
 
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 
 /// Frames on their way in one direction; more are lost, as at any full device. At full size they are 12 MB, what a gigabit
 /// in flight for a tenth of a second takes.

@@ -8,7 +8,7 @@ use chaos::{
     history::{History, Operation, Outcome},
     workload::Isolation,
 };
-use rand::Rng;
+use rand::RngExt;
 use tokio::{task::JoinHandle, time::Instant};
 
 use crate::{
@@ -57,7 +57,7 @@ impl Workloads for KeyValueWorkloads {
     const STACK_BYTES: usize = 2 << 20;
 
     async fn prepare(cluster: &Arc<Cluster>, stop: Arc<AtomicBool>) -> Self {
-        let sharding = if cluster.random(Rng::random) { Sharding::Range } else { Sharding::Hash };
+        let sharding = if cluster.random(RngExt::random) { Sharding::Range } else { Sharding::Hash };
         let cut = |client: kv::Client| async move { client.split_at(&workload::cuts(sharding)).await };
         insist(cluster, "cut shards", 1, cut).await;
         let (begun, storages) = (Instant::now(), Arc::default());

@@ -14,7 +14,7 @@ use chaos::{
     history::Outcome,
 };
 use kv::{Client, Txn};
-use rand::{Rng, rngs::StdRng};
+use rand::{RngExt, rngs::StdRng};
 use tokio::task::JoinHandle;
 
 use super::{Run, Worker, begin, finish, insist, key, lock_rows, outcome, snapshot, start_reading, write};

@@ -11,7 +11,7 @@ use std::{
 use bytes::Bytes;
 use chaos::workload::bank::{ACCOUNTS, Action, BALANCE, Books, Transfer};
 use kv::{Client, PipelinedFlushes, Txn, TxnOptions};
-use rand::Rng;
+use rand::RngExt;
 use tokio::task::JoinHandle;
 
 use super::{Failure, Run, Worker, begin, finish, insert, insist, key, lock_rows, outcome, snapshot, start_reading};

@@ -17,7 +17,7 @@ use proto::{
     Timestamp,
     kv::{Revision, Span},
 };
-use rand::{Rng, seq::index::sample};
+use rand::{RngExt, seq::index::sample};
 use tokio::task::JoinHandle;
 
 use super::{Failure, Run, Worker, begin, finish, insist, key, lock_rows, outcome, write};

@@ -17,7 +17,7 @@ use chaos::history::Outcome;
 use kv::{Client, NewKey, Txn, TxnOptions};
 use parking_lot::Mutex;
 use proto::{CatalogVersion, kv::WaitPolicy};
-use rand::{Rng, rngs::StdRng};
+use rand::{RngExt, rngs::StdRng};
 use tokio::{
     task::JoinHandle,
     time::{Instant, sleep},

@@ -26,7 +26,7 @@ use chaos::{
 };
 use kv::{Client, NewKey, RowLock, Txn, TxnOptions};
 use proto::kv::{LockMode, WaitPolicy};
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use sql_error::SqlState;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -109,7 +109,7 @@ pub(crate) struct Worker<T> {
 
 impl<T> Worker<T> {
     fn new(run: &Run<T>, client: usize) -> Self {
-        let seed = run.cluster.random(Rng::random);
+        let seed = run.cluster.random(RngExt::random);
         Self { run: run.clone(), client, random: StdRng::seed_from_u64(seed) }
     }
 

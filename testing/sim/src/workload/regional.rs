@@ -12,7 +12,7 @@ use proto::{
     kv::READ_LEASE_TIME,
     meta::{PlacementRule, PutReplication, SURVIVAL_GOAL, Setting},
 };
-use rand::Rng;
+use rand::RngExt;
 use tokio::{task::JoinHandle, time::Instant};
 
 use super::all::{check_histories, new_run};
@@ -118,7 +118,7 @@ impl Workloads for RegionalWorkloads {
         let leased = PlacementRule { read_leases: true, ..PlacementRule::default() };
         let mut accounts = PlacementRule {
             leader_in: regions::locality(2),
-            read_leases: cluster.random(Rng::random),
+            read_leases: cluster.random(RngExt::random),
             ..leased.clone()
         };
         if cluster.members().filter(|machine| machine.record().volume_of == 0).count() > 3 {

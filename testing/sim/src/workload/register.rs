@@ -8,7 +8,7 @@ use std::sync::{
 use bytes::Bytes;
 use chaos::{check::register::Call, history::Outcome, workload::Isolation};
 use kv::Client;
-use rand::Rng;
+use rand::RngExt;
 use tokio::task::JoinHandle;
 
 use super::{Failure, Run, Style, Worker, begin, finish, insist, key, lock_rows, outcome, start_reading, write};

@@ -6,7 +6,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use bytes::Bytes;
 use chaos::history::{Operation, Outcome};
 use kv::{Client, NewKey, Txn, TxnOptions};
-use rand::Rng;
+use rand::RngExt;
 use tokio::task::JoinHandle;
 
 use super::{

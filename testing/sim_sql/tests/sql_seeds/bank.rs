@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use chaos::history::Outcome;
 use parking_lot::Mutex;
-use rand::Rng;
+use rand::RngExt;
 use sql_error::SqlState;
 use tokio::time::Instant;
 use types::Datum;

@@ -9,7 +9,7 @@ use std::{
 };
 
 use chaos::history::Outcome;
-use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
+use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 use session::{Session, TransactionStatus};
 use sim::Cluster;
 use sql_error::{SqlError, SqlResult, SqlState};
@@ -60,7 +60,7 @@ pub(crate) struct Connection {
 
 impl Connection {
     pub(crate) fn new(world: &World, name: &'static str, pinned: Option<u64>) -> Self {
-        let random = StdRng::seed_from_u64(world.cluster.random(Rng::random));
+        let random = StdRng::seed_from_u64(world.cluster.random(RngExt::random));
         Self { world: world.clone(), random, name, pinned, open: None }
     }
 

@@ -1,6 +1,6 @@
 //! Clients that race for a few keys, against a foreign key that cascades and a unique constraint. No snapshot may break either.
 
-use rand::Rng;
+use rand::RngExt;
 use sql_error::SqlState;
 
 use crate::connection::{Answer, Connection};

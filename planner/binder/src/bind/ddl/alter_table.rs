@@ -145,6 +145,7 @@ impl Binder<'_> {
     fn alter_column(&mut self, column: &str, operation: &AlterColumnOperation, table: &Name) -> SqlResult<AlterTable> {
         let name = column.to_owned();
         Ok(match operation {
+            AlterColumnOperation::GenericOptions { .. } => return Err(SqlError::unsupported("OPTIONS of a column")),
             AlterColumnOperation::SetNotNull => AlterTable::SetNotNull { name, not_null: true },
             AlterColumnOperation::DropNotNull => AlterTable::SetNotNull { name, not_null: false },
             AlterColumnOperation::DropDefault => AlterTable::SetDefault { name, default: None },

@@ -190,7 +190,7 @@ fn set_generated(resolver: &Resolver<'_>, column: &mut ColumnDefinition, option:
 /// 42601 for an operator that can stand in the DEFAULT of a column only within brackets, as words behind it could be constraints.
 fn check_bare(tree: &ast::Expr) -> SqlResult<()> {
     let word = match tree {
-        ast::Expr::InList { .. } | ast::Expr::InSubquery { .. } => "IN",
+        ast::Expr::In { .. } => "IN",
         ast::Expr::Between { .. } => "BETWEEN",
         ast::Expr::Like { .. } => "LIKE",
         ast::Expr::ILike { .. } => "ILIKE",

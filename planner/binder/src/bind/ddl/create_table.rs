@@ -125,7 +125,10 @@ impl Binder<'_> {
     /// `SELECT … INTO table`
     pub(in crate::bind) fn select_into(&mut self, query: &ast::Query, select: &ast::Select) -> SqlResult<Ddl> {
         let Some(into) = &select.into else { return Err(SqlError::unsupported("SELECT INTO")) };
-        let name = self.resolver.object_name(&into.name)?;
+        let [ast::Expr::CompoundIdentifier(name)] = &into.targets[..] else {
+            return Err(SqlError::internal("SELECT INTO does not name one table"));
+        };
+        let name = self.resolver.object_name(&name.clone().into())?;
         let mut plain = query.clone();
         if let ast::SetExpr::Select(select) = &mut *plain.body {
             select.into = None;
@@ -211,8 +214,13 @@ fn refuse_unsupported(create: &ast::CreateTable) -> SqlResult<()> {
         || create.clone.is_some()
         || create.comment.is_some()
         || create.file_format.is_some()
-        || create.without_rowid
-        || create.strict
+        || !create.sqlite_table_options.options.is_empty()
+        || create.multiset.is_some()
+        || create.fallback.is_some()
+        || create.with_connection.is_some()
+        // These two are read before, where they may stand.
+        || create.with_data.is_some()
+        || create.unlogged
         || create.order_by.is_some()
         || create.cluster_by.is_some()
         || create.primary_key.is_some();

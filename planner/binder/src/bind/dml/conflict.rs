@@ -38,7 +38,7 @@ impl Binder<'_> {
                 self.infer_indexes(&keys, condition, written, alias)?
             }
             (None, None) => ConflictTarget::Any,
-            (Some(ast::ConflictTarget::Columns(columns)), None) => {
+            (Some(ast::ConflictTarget::Columns { columns, .. }), None) => {
                 let keys: Vec<ast::Expr> = columns.iter().cloned().map(ast::Expr::Identifier).collect();
                 let keys: Vec<&ast::Expr> = keys.iter().collect();
                 self.infer_indexes(&keys, condition, written, alias)?

@@ -219,10 +219,13 @@ impl Binder<'_> {
         };
         Ok(match action {
             ast::MergeAction::Delete { .. } => Some(Bound { action: MergeAction::Delete, values: Vec::new() }),
-            ast::MergeAction::Update(update) if update.assignments.is_empty() => None,
+            ast::MergeAction::DoNothing { .. } => None,
             ast::MergeAction::Update(update) => {
+                let ast::MergeUpdateKind::Set(assignments) = &update.kind else {
+                    return Err(SqlError::unsupported("UPDATE SET * in MERGE"));
+                };
                 scope.clause.set(Clause::Set);
-                let assignments = self.assignments_to(written, &update.assignments, scope)?;
+                let assignments = self.assignments_to(written, assignments, scope)?;
                 let columns = assignments.iter().map(|(column, _)| *column).collect();
                 let values = assignments.into_iter().map(or_default).collect();
                 Some(Bound { action: MergeAction::Update(columns), values })
@@ -329,7 +332,8 @@ impl Binder<'_> {
 fn event_of(clause: &ast::MergeClause) -> Option<Event> {
     match &clause.action {
         ast::MergeAction::Insert(_) => Some(Event::Insert),
-        ast::MergeAction::Update(update) => (!update.assignments.is_empty()).then_some(Event::Update),
+        ast::MergeAction::Update(_) => Some(Event::Update),
+        ast::MergeAction::DoNothing { .. } => None,
         ast::MergeAction::Delete { .. } => Some(Event::Delete),
     }
 }

@@ -40,7 +40,7 @@ impl Binder<'_> {
             let mut keys = Vec::with_capacity(sorted.len());
             for item in sorted {
                 let expr = binder.expr(&item.expr, scope)?;
-                keys.push((expr, item.options));
+                keys.push((expr, item.options.clone()));
             }
             let filter = filter.map(|filter| binder.boolean(filter, "FILTER", scope)).transpose()?;
             Ok((direct, keys, filter))

@@ -29,7 +29,13 @@ pub(super) fn placed(resolver: &Resolver<'_>, tree: &E, error: SqlError) -> SqlE
             resolver.at(expr.span(), error)
         }
         SqlState::WrongObjectType | SqlState::SyntaxError | SqlState::DatatypeMismatch
-            if matches!(tree, E::AnyOp { .. } | E::AllOp { .. } | E::InSubquery { .. } | E::Collate { .. }) =>
+            if matches!(
+                tree,
+                E::AnyOp { .. }
+                    | E::AllOp { .. }
+                    | E::In { target: ast::InTarget::Subquery(_), .. }
+                    | E::Collate { .. }
+            ) =>
         {
             at_operator(resolver, tree, error)
         }
@@ -108,8 +114,8 @@ fn operator_of(tree: &E) -> Option<(String, Span)> {
         E::ILike { negated, pattern, .. } => (word(negated, "ilike"), pattern.span()),
         E::SimilarTo { negated, pattern, .. } => (word(negated, "similar"), pattern.span()),
         E::Between { negated, low, .. } => (word(negated, "between"), low.span()),
-        E::InList { negated, list, .. } => (word(negated, "in"), list.first()?.span()),
-        E::InSubquery { negated, subquery, .. } => (word(negated, "in"), subquery.span()),
+        E::In { negated, target: ast::InTarget::List(list), .. } => (word(negated, "in"), list.first()?.span()),
+        E::In { negated, target: ast::InTarget::Subquery(subquery), .. } => (word(negated, "in"), subquery.span()),
         _ => return None,
     })
 }

@@ -33,8 +33,10 @@ impl Binder<'_> {
             E::Between { expr, negated, low, high } => {
                 return self.between(expr, *negated, low, high, scope).map(Some);
             }
-            E::InList { expr, list, negated } => return self.in_list(expr, list, *negated, scope).map(Some),
-            E::InSubquery { expr, subquery, negated } => {
+            E::In { expr, target: ast::InTarget::List(list), negated, global: false } => {
+                return self.in_list(expr, list, *negated, scope).map(Some);
+            }
+            E::In { expr, target: ast::InTarget::Subquery(subquery), negated, global: false } => {
                 return self.in_subquery(expr, subquery, *negated, scope).map(Some);
             }
             E::Like { negated, expr, pattern, escape_char: None, any: true } => {
@@ -49,14 +51,14 @@ impl Binder<'_> {
             }
             E::Like { negated, expr, pattern, escape_char, any: false } => {
                 let operator = if *negated { "!~~" } else { "~~" };
-                return self.like(operator, expr, pattern, escape_char.as_ref(), scope).map(Some);
+                return self.like(operator, expr, pattern, escape_char.as_deref(), scope).map(Some);
             }
             E::ILike { negated, expr, pattern, escape_char, any: false } => {
                 let operator = if *negated { "!~~*" } else { "~~*" };
-                return self.like(operator, expr, pattern, escape_char.as_ref(), scope).map(Some);
+                return self.like(operator, expr, pattern, escape_char.as_deref(), scope).map(Some);
             }
             E::SimilarTo { negated, expr, pattern, escape_char } => {
-                return self.similar(*negated, expr, pattern, escape_char.as_ref(), scope).map(Some);
+                return self.similar(*negated, expr, pattern, escape_char.as_deref(), scope).map(Some);
             }
             _ => return Ok(None),
         };
@@ -183,13 +185,13 @@ impl Binder<'_> {
         operator: &str,
         tree: &ast::Expr,
         pattern: &ast::Expr,
-        escape: Option<&ast::ValueWithSpan>,
+        escape: Option<&ast::Expr>,
         scope: &Scope<'_>,
     ) -> SqlResult<Expr> {
         let input = self.expr(tree, scope)?;
         let mut pattern = self.expr(pattern, scope)?;
         if let Some(escape) = escape {
-            let escape = self.value(escape)?;
+            let escape = self.expr(escape, scope)?;
             pattern = self.call("like_escape", vec![pattern, escape])?;
         }
         self.operator(operator, input, pattern)
@@ -200,12 +202,12 @@ impl Binder<'_> {
         negated: bool,
         tree: &ast::Expr,
         pattern: &ast::Expr,
-        escape: Option<&ast::ValueWithSpan>,
+        escape: Option<&ast::Expr>,
         scope: &Scope<'_>,
     ) -> SqlResult<Expr> {
         let input = self.expr(tree, scope)?;
         let mut args = vec![self.expr(pattern, scope)?];
-        args.extend(escape.map(|escape| self.value(escape)).transpose()?);
+        args.extend(escape.map(|escape| self.expr(escape, scope)).transpose()?);
         let pattern = self.call("similar_to_escape", args)?;
         self.operator(if negated { "!~" } else { "~" }, input, pattern)
     }

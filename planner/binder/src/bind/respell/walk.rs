@@ -126,8 +126,12 @@ impl<'t> Change<'t> {
             ast::Statement::Merge(merge) => {
                 let assigned = merge.clauses.iter().flat_map(|clause| match &clause.action {
                     ast::MergeAction::Insert(insert) => first_parts(&insert.columns).collect(),
-                    ast::MergeAction::Update(update) => assigned_columns(&update.assignments).collect(),
-                    ast::MergeAction::Delete { .. } => Vec::new(),
+                    ast::MergeAction::Update(update) if let ast::MergeUpdateKind::Set(set) = &update.kind => {
+                        assigned_columns(set).collect()
+                    }
+                    ast::MergeAction::Update(_)
+                    | ast::MergeAction::Delete { .. }
+                    | ast::MergeAction::DoNothing { .. } => Vec::new(),
                 });
                 let returning = match &merge.output {
                     Some(ast::OutputClause::Returning { select_items, .. }) => Some(select_items.as_slice()),

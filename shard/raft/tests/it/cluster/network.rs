@@ -9,7 +9,7 @@ use std::{
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use proto::raft::{FetchSnapshot, Message, SnapshotChunk, message::Body};
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use sharddb_raft::{RaftHost, Transport, TransportError};
 use tokio::{
     sync::mpsc,

@@ -1,6 +1,6 @@
 //! Opening and making files.
 
-use std::ffi::{c_char, c_int};
+use std::ffi::{VaList, c_char, c_int};
 
 use chaos_journal::names::NameRecord;
 use libc::mode_t;
@@ -50,28 +50,36 @@ fn open_followed(world: &World, found: Found, flags: c_int, mode: mode_t) -> c_i
     file
 }
 
-#[unsafe(no_mangle)]
-unsafe extern "C" fn open(path: *const c_char, flags: c_int, mode: mode_t) -> c_int {
-    // SAFETY: as the caller was told.
-    unsafe { opened(libc::AT_FDCWD, path, flags, mode) }
+/// # Safety
+/// The arguments must begin with a mode if the flags make a file.
+unsafe fn mode_of(flags: c_int, mut rest: VaList<'_>) -> mode_t {
+    let makes_file = flags & libc::O_CREAT != 0 || flags & libc::O_TMPFILE == libc::O_TMPFILE;
+    // SAFETY: the caller vouches for the argument.
+    if makes_file { unsafe { rest.next_arg() } } else { 0 }
 }
 
 #[unsafe(no_mangle)]
-unsafe extern "C" fn open64(path: *const c_char, flags: c_int, mode: mode_t) -> c_int {
+unsafe extern "C" fn open(path: *const c_char, flags: c_int, rest: ...) -> c_int {
     // SAFETY: as the caller was told.
-    unsafe { opened(libc::AT_FDCWD, path, flags, mode) }
+    unsafe { opened(libc::AT_FDCWD, path, flags, mode_of(flags, rest)) }
 }
 
 #[unsafe(no_mangle)]
-unsafe extern "C" fn openat(directory: c_int, path: *const c_char, flags: c_int, mode: mode_t) -> c_int {
+unsafe extern "C" fn open64(path: *const c_char, flags: c_int, rest: ...) -> c_int {
     // SAFETY: as the caller was told.
-    unsafe { opened(directory, path, flags, mode) }
+    unsafe { opened(libc::AT_FDCWD, path, flags, mode_of(flags, rest)) }
 }
 
 #[unsafe(no_mangle)]
-unsafe extern "C" fn openat64(directory: c_int, path: *const c_char, flags: c_int, mode: mode_t) -> c_int {
+unsafe extern "C" fn openat(directory: c_int, path: *const c_char, flags: c_int, rest: ...) -> c_int {
     // SAFETY: as the caller was told.
-    unsafe { opened(directory, path, flags, mode) }
+    unsafe { opened(directory, path, flags, mode_of(flags, rest)) }
+}
+
+#[unsafe(no_mangle)]
+unsafe extern "C" fn openat64(directory: c_int, path: *const c_char, flags: c_int, rest: ...) -> c_int {
+    // SAFETY: as the caller was told.
+    unsafe { opened(directory, path, flags, mode_of(flags, rest)) }
 }
 
 #[unsafe(no_mangle)]

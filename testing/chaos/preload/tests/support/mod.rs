@@ -11,14 +11,6 @@ use std::{
 use chaos_journal::{ASIDE_VARIABLE, CONTROL, JOURNAL_VARIABLE, Loss, ROOT_VARIABLE, control::Failing, restore};
 use tempfile::TempDir;
 
-/// Where cargo puts the library: beside the tests.
-fn library() -> PathBuf {
-    let own = std::env::current_exe().expect("an executable");
-    let library = own.with_file_name("libsharddb_chaos_preload.so");
-    assert!(library.exists(), "{} is missing", library.display());
-    library
-}
-
 /// A machine: its disk, and what is not on it yet.
 pub(crate) struct Machine {
     directory: TempDir,
@@ -51,7 +43,10 @@ impl Machine {
     /// Runs a program to its sudden end; answers how each command went.
     pub(crate) fn run(&self, commands: &[&str]) -> Vec<String> {
         let mut command = Command::new(env!("CARGO_BIN_EXE_sharddb-chaos-scribe"));
-        command.args(commands).current_dir(self.path("root")).env("LD_PRELOAD", library());
+        command
+            .args(commands)
+            .current_dir(self.path("root"))
+            .env("LD_PRELOAD", chaos_journal::built_library().expect("Cargo has built it"));
         command.env(ROOT_VARIABLE, self.path("root")).env(JOURNAL_VARIABLE, self.path("journal"));
         command.env(ASIDE_VARIABLE, self.path("root/.aside"));
         let mut program = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("started");

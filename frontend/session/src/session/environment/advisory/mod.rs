@@ -228,7 +228,7 @@ impl AdvisoryLocks {
         if held.keys.len() >= KEYS_MAX {
             return Err(SqlError::new(SqlState::OutOfMemory, "the session has too many advisory locks"));
         }
-        held.awaited = Some(lock).filter(|_| waits);
+        held.awaited = waits.then_some(lock);
         Ok(false)
     }
 
