@@ -36,7 +36,7 @@ impl<'t> Edits<'t> {
     }
 
     pub fn rename(&mut self, name: &Ident, new_name: &str) {
-        self.replace(name.span, Ident::with_quote('"', new_name).to_string());
+        self.replace(name.span, crate::unparse(Ident::with_quote('"', new_name)));
     }
 
     /// The text with all replacements.

@@ -19,6 +19,7 @@ mod position;
 pub mod recursion;
 mod spelling;
 mod split;
+mod unparse;
 mod utility;
 pub mod visit;
 
@@ -37,6 +38,7 @@ use sqlparser::{
     parser::Parser,
     tokenizer::{Token, TokenWithSpan},
 };
+pub use unparse::unparse;
 pub use utility::{
     AggregateOptions, AlterTableAction, Command, Copied, Copy, CopySource, CreateAggregate, CreateEventTrigger,
     CreateRoutine, CreateTrigger, CursorOptions, InsertClauses, LikeTable, Maintained, OperatorClassCommand,

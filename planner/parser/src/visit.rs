@@ -5,7 +5,7 @@
 
 use std::ops::ControlFlow;
 
-use sqlparser::ast::{self, Expr, ObjectName, Query, TableFactor};
+use sqlparser::ast::{self, Expr, Ident, ObjectName, Query, TableFactor, Value};
 
 /// Is shown the nodes of a tree. `Break` ends the walk.
 pub trait Visitor {
@@ -44,6 +44,16 @@ pub trait VisitorMut {
 
     /// An expression.
     fn post_visit_expr(&mut self, _expr: &mut Expr) -> ControlFlow<()> {
+        ControlFlow::Continue(())
+    }
+
+    /// A literal.
+    fn post_visit_value(&mut self, _value: &mut Value) -> ControlFlow<()> {
+        ControlFlow::Continue(())
+    }
+
+    /// One part of a name.
+    fn post_visit_ident(&mut self, _ident: &mut Ident) -> ControlFlow<()> {
         ControlFlow::Continue(())
     }
 }
@@ -155,6 +165,14 @@ impl ast::VisitorMut for Erased<&mut dyn VisitorMut> {
     fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<()> {
         self.0.post_visit_expr(expr)
     }
+
+    fn post_visit_value(&mut self, value: &mut ast::ValueWithSpan) -> ControlFlow<()> {
+        self.0.post_visit_value(&mut value.value)
+    }
+
+    fn post_visit_ident(&mut self, ident: &mut Ident) -> ControlFlow<()> {
+        self.0.post_visit_ident(ident)
+    }
 }
 
 /// One by one, since a blanket implementation would be compiled in the crates that call it.
@@ -178,7 +196,7 @@ macro_rules! nodes {
 nodes! {
     Assignment, Expr, Function, FunctionArguments, JoinOperator, Query, Select, SelectItem, SetExpr, Statement, TableFactor,
     TableWithJoins, UpdateTableFromKind, With;
-    mut Expr, Query, Statement
+    mut Expr, Ident, ObjectName, Query, Statement
 }
 
 impl<T: Visit> Visit for Box<T> {

@@ -18,7 +18,7 @@ impl Resolver<'_> {
         let ctes = cte_names(tree);
         let failed = visit_relations(tree, |relation| match self.qualified(relation, &ctes) {
             Ok(qualified) => {
-                qualified.into_iter().for_each(|name| edits.replace(relation.span(), name.to_string()));
+                qualified.into_iter().for_each(|name| edits.replace(relation.span(), parser::unparse(name)));
                 ControlFlow::Continue(())
             }
             Err(error) => ControlFlow::Break(error),

@@ -97,7 +97,7 @@ impl Resolver<'_> {
     pub fn stored_text(&self, tree: &ast::Expr) -> String {
         let mut tree = tree.clone();
         self.name_homes(&mut tree);
-        let text = tree.to_string();
+        let text = parser::unparse(tree);
         // A text that cannot be read is refused when it is bound.
         self.pinned_expression(&text).unwrap_or(text)
     }

@@ -158,7 +158,9 @@ impl Binder<'_> {
                 name,
                 sql_type: self.resolver.sql_type(data_type)?,
                 collation: None,
-                using: using.as_ref().map(|tree| Using { text: tree.to_string(), table: table.name.clone() }),
+                using: using
+                    .as_ref()
+                    .map(|tree| Using { text: parser::unparse(tree.clone()), table: table.name.clone() }),
             },
             AlterColumnOperation::AddGenerated { .. } => {
                 return Err(SqlError::unsupported("ALTER COLUMN … ADD GENERATED"));
