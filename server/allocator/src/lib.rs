@@ -46,7 +46,7 @@ fn taken(layout: Layout) -> isize {
 // SAFETY: by the invariant any block of a class serves any layout of that class, and the cache hands each block out once.
 unsafe impl GlobalAlloc for Allocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        heap::count(taken(layout));
+        heap::count_allocation(taken(layout));
         let cached = SizeClass::of(layout).and_then(|class| CACHE.try_with(|cache| cache.pop(class)).ok()?);
         match cached {
             Some(block) => block.as_ptr(),
@@ -57,7 +57,7 @@ unsafe impl GlobalAlloc for Allocator {
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
-        heap::count(taken(layout));
+        heap::count_allocation(taken(layout));
         if mapped::holds(layout) {
             return mapped::map(layout.size());
         }
@@ -159,6 +159,17 @@ mod tests {
             assert_eq!((bytes.capacity(), &bytes), (capacity, &pattern(5000)));
         }
         assert_eq!(std::hint::black_box(vec![0_u8; mapped::BYTES_MIN])[mapped::BYTES_MIN - 1], 0);
+    }
+
+    #[test]
+    fn every_allocation_is_counted() {
+        let (before, layout) = (heap::allocations(), Layout::new::<u64>());
+        for _ in 0..5000 {
+            // SAFETY: the block is freed with its layout.
+            unsafe { Allocator.dealloc(Allocator.alloc(layout), layout) };
+        }
+        heap::report();
+        assert!(heap::allocations() >= before + 5000);
     }
 
     #[test]

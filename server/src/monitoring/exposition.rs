@@ -97,6 +97,8 @@ impl Exposition {
         }
         let heap = governor::heap::total() as u64;
         self.number("heap_bytes", "Allocated memory, apart from that of RocksDB", Kind::Gauge, heap);
+        let help = "Blocks of memory allocated, apart from those of RocksDB";
+        self.number("allocations", help, Kind::Counter, governor::heap::allocations());
     }
 
     fn cluster(&mut self, values: ClusterValues) {
