@@ -39,6 +39,27 @@ def test_workloads_keep_their_conditions_and_notice_damage(server):
     assert damaged.returncode == 1
     assert [check["violations"] > 0 for check in json.loads(damaged.stdout)["checks"]] == [True] * 12
 
+    done = bench("shop", seconds=2)
+    assert done.returncode == 0, done.stderr
+    assert json.loads(done.stdout)["total"]["count"] > 0
+    server.sql("""SET search_path = sharddb_bench_shop; UPDATE products SET sold = 0;
+        UPDATE orders SET total = 0, shipped = NULL""")
+    damaged = bench("shop", "--reuse", "--rate", "1")
+    assert damaged.returncode == 1
+    assert [check["violations"] > 0 for check in json.loads(damaged.stdout)["checks"]] == [True] * 4
+
+
+def test_a_workload_can_keep_its_tables_in_common_shards(start):
+    node = start()
+
+    def bench(workload):
+        return sharddb("bench", workload, "--sql-addr", node.url(), "--small", "--duration", "1", "--shards", "2", "--colocate")
+
+    assert "only for the workloads tpcc and shop" in bench("kv").stderr
+    for workload in ["tpcc", "shop"]:
+        done = bench(workload)
+        assert done.returncode == 0, done.stderr
+
 
 def test_a_bundle_has_no_secrets_or_rows(start, tmp_path):
     node, archive = start(auth="trust"), tmp_path / "bundle.tar.gz"

@@ -51,8 +51,17 @@ pub(super) async fn load(address: &str) -> Result<(), CommandError> {
 pub(super) async fn keep_busy(addresses: &[String]) -> Result<(), CommandError> {
     let targets = addresses.iter().map(|address| target_of(address, None)).collect::<Result<Vec<_>, _>>()?;
     let (shards, rate, read_percent) = (Some(6), Some(100), Some(80));
-    let workload =
-        Workload { kind: Kind::Kv, scale: 1, small: true, shards, concurrency: 6, rate, read_percent, isolation: None };
+    let workload = Workload {
+        kind: Kind::Kv,
+        scale: 1,
+        small: true,
+        shards,
+        colocate: false,
+        concurrency: 6,
+        rate,
+        read_percent,
+        isolation: None,
+    };
     workload.load(&targets).await?;
     workload.run(&targets, None).await?;
     Ok(())

@@ -1,10 +1,11 @@
-//! The workloads of `sharddb bench`: a key-value mix, TPC-B and TPC-C.
+//! The workloads of `sharddb bench`: a key-value mix, TPC-B, TPC-C and a multi-tenant shop.
 //!
 //! They use only the protocol and SQL of PostgreSQL, so the same code measures other servers. Each lives in a schema of its own.
 
 mod report;
 mod runner;
 mod session;
+mod shop;
 mod simple;
 mod tpcc;
 
@@ -30,6 +31,8 @@ pub enum Kind {
     Tpcb,
     /// The five transactions of TPC-C, without think times
     Tpcc,
+    /// Web shops of many tenants: pages with joins, orders with foreign keys, a queue
+    Shop,
 }
 
 /// Isolation levels.
@@ -48,7 +51,7 @@ pub struct Workload {
     /// Connections, each with one transaction at a time
     #[arg(long, default_value_t = 8, value_name = "N", value_parser = value_parser!(u32).range(1..=10_000))]
     pub concurrency: u32,
-    /// Warehouses for tpcc, otherwise units of 100,000 rows
+    /// Warehouses for tpcc, tens of tenants for shop, otherwise units of 100,000 rows
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = value_parser!(u32).range(1..=10_000))]
     pub scale: u32,
     /// A hundredth of the rows for each unit of scale, for a quick try
@@ -57,6 +60,9 @@ pub struct Workload {
     /// Hash shards of each table; only for ShardDB
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..=1024))]
     pub shards: Option<u32>,
+    /// Shard by warehouse or tenant, so that the tables share their shards
+    #[arg(long, requires = "shards")]
+    pub colocate: bool,
     /// Transactions a second at most, over all connections
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(1..))]
     pub rate: Option<u32>,
@@ -85,6 +91,8 @@ struct Script {
     transactions: &'static [&'static str],
     /// Makes the tables.
     create: &'static str,
+    /// Puts the empty tables into `:shards` common shards, if their keys allow it.
+    colocate: Option<&'static str>,
     /// Fills them for one unit.
     fill: &'static str,
     /// Pairs of a comment with a condition and a query that counts its violations.
@@ -99,10 +107,13 @@ impl Workload {
 
     /// Refuses options that would have no effect.
     pub fn validate(&self) -> Result<(), Error> {
-        match self.read_percent {
-            Some(_) if self.kind != Kind::Kv => Err(Error::Options("--read-percent is only for the workload kv")),
-            _ => Ok(()),
+        if self.read_percent.is_some() && self.kind != Kind::Kv {
+            return Err(Error::Options("--read-percent is only for the workload kv"));
         }
+        if self.colocate && self.script().colocate.is_none() {
+            return Err(Error::Options("--colocate is only for the workloads tpcc and shop"));
+        }
+        Ok(())
     }
 
     /// Makes the tables anew and fills them.
@@ -116,10 +127,13 @@ impl Workload {
             if session.value("SELECT current_setting('sharddb.default_shards', true)").await?.is_empty() {
                 return Err(Error::Options("--shards is only for ShardDB"));
             }
-            session.script(&format!("SET sharddb.default_shards = {shards}")).await?;
+            session.script(&format!("SET sharddb.default_shards = {}", if self.colocate { 1 } else { shards })).await?;
         }
         session.script(&format!("DROP SCHEMA IF EXISTS {schema} CASCADE; CREATE SCHEMA {schema}")).await?;
         session.script(&self.expand(script.create)).await?;
+        if let (true, Some(shards), Some(colocate)) = (self.colocate, self.shards, script.colocate) {
+            session.script(&colocate.replace(":shards", &shards.to_string())).await?;
+        }
         let fills = (1..=self.concurrency.min(self.scale)).map(|first| async move {
             let mut session = Session::open(&loader, targets, first).await?;
             for unit in (first..=self.scale).step_by(self.concurrency as usize) {
@@ -154,6 +168,7 @@ impl Workload {
             Kind::Kv => &simple::KV,
             Kind::Tpcb => &simple::TPCB,
             Kind::Tpcc => &tpcc::SCRIPT,
+            Kind::Shop => &shop::SCRIPT,
         }
     }
 
@@ -163,6 +178,7 @@ impl Workload {
             Kind::Kv => simple::read_or_write(self, session, dice).await,
             Kind::Tpcb => simple::transfer(self, session, dice).await.map(|()| 0),
             Kind::Tpcc => tpcc::transact(self, session, worker, dice).await,
+            Kind::Shop => shop::transact(self, session, dice).await,
         }
     }
 

@@ -12,6 +12,7 @@ pub(crate) const KV: Script = Script {
     schema: "sharddb_bench_kv",
     transactions: &["read", "write"],
     create: "CREATE TABLE kv (k bigint PRIMARY KEY, v text NOT NULL)",
+    colocate: None,
     fill: "INSERT INTO kv SELECT k, md5(k::text)
            FROM generate_series((:unit - 1) * 100000 / :divisor + 1, :unit * 100000 / :divisor) k",
     checks: "-- every key is there once
@@ -25,6 +26,7 @@ pub(crate) const TPCB: Script = Script {
              CREATE TABLE tellers (id int PRIMARY KEY, branch int NOT NULL, balance bigint NOT NULL);
              CREATE TABLE accounts (id int PRIMARY KEY, branch int NOT NULL, balance bigint NOT NULL, filler char(84));
              CREATE TABLE history (teller int, branch int, account int, delta int, at timestamptz)",
+    colocate: None,
     fill: "INSERT INTO branches VALUES (:unit, 0);
            INSERT INTO tellers SELECT id, :unit, 0 FROM generate_series(:unit * 10 - 9, :unit * 10) id;
            INSERT INTO accounts SELECT id, :unit, 0, ''

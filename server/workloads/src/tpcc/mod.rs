@@ -16,6 +16,7 @@ pub(crate) const SCRIPT: Script = Script {
     schema: "sharddb_bench_tpcc",
     transactions: &["new_order", "payment", "order_status", "delivery", "stock_level"],
     create: include_str!("create.sql"),
+    colocate: Some(include_str!("colocate.sql")),
     fill: include_str!("fill.sql"),
     checks: include_str!("checks.sql"),
 };
