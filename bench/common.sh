@@ -56,8 +56,12 @@ fill() { on "$1" -i -q -s "$2" >"$work/init.log" || { cat "$work/init.log" >&2; 
 # Transactions a second of a run in which none failed.
 tps() {
     local output
-    output=$(on "$@") || { echo "$output" >&2; exit 1; }
-    grep -q 'number of failed transactions: 0 ' <<<"$output" || { echo "$output" >&2; exit 1; }
+    if ! output=$(on "$1" --verbose-errors "${@:2}") || ! grep -q 'number of failed transactions: 0 ' <<<"$output"; then
+        tail -n 50 <<<"$output" >&2
+        # The logs go with the directory.
+        tail -n 20 "$work"/*.log >&2
+        exit 1
+    fi
     sed -n 's/^tps = \([0-9.]*\).*/\1/p' <<<"$output"
 }
 # Ends the script unless pgbench's tables agree about all the money.
