@@ -1,6 +1,6 @@
 //! Granting, queueing and releasing.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use ahash::AHashSet;
 use bytes::Bytes;
@@ -296,7 +296,10 @@ impl LockTable {
     pub(crate) fn dismiss(&self, span: &Span) {
         let mut state = self.state.lock();
         let State { keys, waiting, .. } = &mut *state;
-        for (_, entry) in keys.iter_mut().filter(|(key, _)| is_in_table(key) && span.contains(key)) {
+        let awaited =
+            keys.iter_mut().filter(|(key, entry)| !entry.queue.is_empty() && is_in_table(key) && span.contains(key));
+        // In the order of the keys, so that a simulation can be repeated.
+        for entry in awaited.collect::<BTreeMap<_, _>>().into_values() {
             for waiter in entry.queue.drain(..) {
                 if waiting.get(&waiter.txn).is_some_and(|place| place.ticket == waiter.ticket) {
                     waiting.remove(&waiter.txn);
