@@ -108,6 +108,11 @@ impl State {
         self.member_localities().len()
     }
 
+    /// Whether a shard has nowhere else to go.
+    pub(crate) fn has_one_volume(&self) -> bool {
+        self.nodes.values().filter(|volume| volume.state() != NodeState::Gone && !volume.gateway).nth(1).is_none()
+    }
+
     /// The locality of each of these nodes. A node counts once, however many volumes it has.
     pub(crate) fn member_localities(&self) -> BTreeMap<u64, &str> {
         let volumes =

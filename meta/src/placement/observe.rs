@@ -22,6 +22,8 @@ use crate::{
 /// The cluster setting that says above how many kilobytes a shard is split, and its default.
 pub const SHARD_MAX_BYTES: &str = "shard_max_bytes";
 const SHARD_MAX_KB: u64 = 512 << 10;
+/// The default while the cluster has one volume: a petabyte. A split would spread nothing, and make commits distributed.
+const LONE_SHARD_MAX_KB: u64 = 1 << 40;
 
 /// The cluster setting that says at how many kilobytes a second a replica is copied, and its default.
 const SHARD_MOVE_RATE: &str = "shard_move_rate";
@@ -54,8 +56,9 @@ fn bytes_setting(state: &State, name: &str, default_kb: u64) -> u64 {
 
 /// The size above which shards are split; `None` until every node can follow.
 pub(crate) fn max_bytes(state: &State) -> Option<u64> {
+    let default_kb = if state.has_one_volume() { LONE_SHARD_MAX_KB } else { SHARD_MAX_KB };
     (state.cluster_version() >= ClusterVersion::SELF_SHARDING)
-        .then(|| bytes_setting(state, SHARD_MAX_BYTES, SHARD_MAX_KB))
+        .then(|| bytes_setting(state, SHARD_MAX_BYTES, default_kb))
 }
 
 /// The bytes a second at which a replica is copied.
@@ -221,6 +224,7 @@ fn groups(state: &State, registry: &Registry, now_ms: u64) -> Vec<Group> {
             rates,
             spread_percent: current.map_or(0, |load| load.spread_percent.into()),
             is_divisible: current.is_some_and(|load| load.hotspot() != Hotspot::Indivisible),
+            is_unmeasured: current.is_none() && (range.automatic || load.is_some()),
             is_hot: current.is_some_and(|load| load.hotspot() == Hotspot::Divisible),
             has_affinity: current.is_some_and(|load| load.has_affinity),
             is_cold: current.is_some() && registry.loads.is_cold(range.shard, now_ms),
@@ -233,7 +237,29 @@ fn groups(state: &State, registry: &Registry, now_ms: u64) -> Vec<Group> {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use super::*;
+    use crate::upgrade::CLUSTER_VERSION;
+
+    #[test]
+    fn only_a_lone_volume_has_no_limit_of_size_and_only_by_default() {
+        let volume =
+            |state: NodeState, gateway| proto::meta::Node { state: state.into(), gateway, ..Default::default() };
+        let limit = |second: proto::meta::Node, setting: Option<&str>| {
+            let mut settings =
+                BTreeMap::from([(CLUSTER_VERSION.to_owned(), ClusterVersion::SELF_SHARDING.0.to_string())]);
+            settings.extend(setting.map(|kb| (SHARD_MAX_BYTES.to_owned(), kb.to_owned())));
+            let mut state = State::default();
+            (state.nodes, state.settings) =
+                (Arc::new([(1, volume(NodeState::Active, false)), (2, second)].into()), Arc::new(settings));
+            max_bytes(&state).map(|bytes| bytes >> 10)
+        };
+        assert_eq!(limit(volume(NodeState::Gone, false), None), Some(LONE_SHARD_MAX_KB));
+        assert_eq!(limit(volume(NodeState::Active, true), None), Some(LONE_SHARD_MAX_KB));
+        assert_eq!(limit(volume(NodeState::Active, false), None), Some(SHARD_MAX_KB));
+        assert_eq!(limit(volume(NodeState::Gone, false), Some("524288")), Some(SHARD_MAX_KB));
+    }
 
     #[test]
     fn a_large_disk_with_gigabytes_left_is_not_full() {

@@ -11,6 +11,7 @@ use std::collections::BTreeSet;
 
 use super::{
     choose::Board,
+    resize,
     survival::excess,
     view::{Action, Group, META},
 };
@@ -37,7 +38,7 @@ pub(super) fn others(voters: &BTreeSet<u64>, but: u64) -> impl Iterator<Item = u
 
 /// A group gets the voters it is to have.
 pub(super) fn repair(board: &Board<'_>, group: &Group) -> Option<Action> {
-    if board.is_settled(group) {
+    if board.is_settled(group) || resize::precedes_copies(board, group) {
         return None;
     }
     let staying: BTreeSet<u64> = group.voters.iter().copied().filter(|node| !board.is_leaving(group, *node)).collect();

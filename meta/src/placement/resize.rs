@@ -22,6 +22,13 @@ pub(super) fn split_by_size(board: &Board<'_>, group: &Group) -> Option<Action> 
     Some(Action::Split { shard: group.shard, by: SplitBy::Size(max_bytes) })
 }
 
+/// Whether a shard is split, or measured for that, before it is copied. One that has grown on a lone node may have any size, and a
+/// snapshot needs room for all of it. With one voter, the split waits for no other node.
+pub(super) fn precedes_copies(board: &Board<'_>, group: &Group) -> bool {
+    let is_awaited = group.is_unmeasured && board.view.max_bytes.is_some();
+    group.voters.len() == 1 && (is_awaited || split_by_size(board, group).is_some())
+}
+
 /// Only where the leader is short of something, and another node can take a half for less than that saves.
 pub(super) fn split_by_load(board: &Board<'_>, group: &Group) -> Option<Action> {
     board.view.max_bytes.filter(|_| group.is_hot && board.view.levels && board.leading_nodes > 1)?;

@@ -124,6 +124,8 @@ pub struct Group {
     pub spread_percent: u64,
     /// Whether it has a key to split at, and its size is that of its present range.
     pub is_divisible: bool,
+    /// Whether a split may have changed its size since that was last reported.
+    pub is_unmeasured: bool,
     /// Whether it has been busy for a while, in a way that a split would divide.
     pub is_hot: bool,
     /// Whether that split would separate ranges that are each used by one node.

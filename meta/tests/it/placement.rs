@@ -1,7 +1,7 @@
 //! Goldenscripts of placement, see `scripts/placement`, and a property test of the planner.
 //!
 //! `node ID [at=REGION/ZONE] [state=…] [live=…] [full=true] [headroom=true] [spare_mb=9] [of=NODE]` adds or changes a node or a further volume.
-//! `meta` and `groups FROM-TO` set groups (`voters=1/2/3 leader=1 learners=4 user=2 mb=5 load=100 hot=true cold=true pinned=true
+//! `meta` and `groups FROM-TO` set groups (`voters=1/2/3 leader=1 learners=4 user=2 mb=5 load=100 hot=true cold=true pinned=true unmeasured=true
 //! in_cooldown=true replicas_in_cooldown=true leader_in_cooldown=true affinity_in_cooldown=true affinity=true replicas_in=eu/us leader_in=eu`,
 //! or in place of the load `reads=9 writes=9 prepares=9 decisions=9 lock_waits=9 spread=50`),
 //! `factor N` the replication factor, `max_mb N` the size of shards, `oracle N` the oracle's load.
@@ -166,6 +166,7 @@ impl Cluster {
             bytes: parsed::<u64>(args, "mb")?.unwrap_or(0) << 20,
             load: parsed(args, "load")?.unwrap_or(rates.load()),
             is_divisible: true,
+            is_unmeasured: parsed(args, "unmeasured")?.unwrap_or(false),
             is_hot: parsed(args, "hot")?.unwrap_or(false),
             has_affinity: parsed(args, "affinity")?.unwrap_or(false),
             is_cold: parsed(args, "cold")?.unwrap_or(false),
