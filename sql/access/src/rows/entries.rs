@@ -63,6 +63,13 @@ pub fn is_unchanged(old: &Datum, new: &Datum) -> bool {
         (Datum::Text(a), Datum::Text(b)) | (Datum::Json(a), Datum::Json(b)) | (Datum::Jsonb(a), Datum::Jsonb(b)) => {
             Arc::ptr_eq(a, b) || a == b
         }
+        (Datum::Null, Datum::Null) => true,
+        (Datum::Int2(a), Datum::Int2(b)) => a == b,
+        (Datum::Int4(a), Datum::Int4(b)) | (Datum::Date(a), Datum::Date(b)) => a == b,
+        (Datum::Int8(a), Datum::Int8(b))
+        | (Datum::Timestamp(a), Datum::Timestamp(b))
+        | (Datum::TimestampTz(a), Datum::TimestampTz(b)) => a == b,
+        (Datum::Uuid(a), Datum::Uuid(b)) => a == b,
         (Datum::Bytes(a), Datum::Bytes(b)) => Arc::ptr_eq(a, b) || a == b,
         (Datum::Array(a), Datum::Array(b)) if Arc::ptr_eq(a, b) => true,
         _ => stored(old) == stored(new),
@@ -131,11 +138,6 @@ impl IndexPlan {
         let keys = keys.filter_map(|key| table.columns.iter().position(|column| column.id == key.column));
         let computed = self.expressions.iter().chain(&self.predicate).flat_map(plan::visit::columns_of);
         keys.chain(computed).filter(|at| *at < table.columns.len()).collect()
-    }
-
-    /// The same if entries take expressions, terms or codes, which may cost far more than comparing the columns.
-    pub(super) fn costly_inputs(&self, table: &TableDescriptor) -> Option<Vec<usize>> {
-        self.is_costly().then(|| self.columns(table))
     }
 
     fn is_costly(&self) -> bool {

@@ -157,10 +157,10 @@ impl TableWriter {
     /// Adds the locks that [`Self::update`] is going to ask for.
     pub fn want_for_update(&self, change: &RowChange<'_>, context: &eval::Context<'_>, wanted: &mut kv::WantedLocks) {
         let is_changed = |at: &usize| !is_unchanged(&change.old[*at], &change.new[*at]);
-        let mut computed = self.indexes.iter().zip(&self.costly_inputs).filter(|(plan, _)| plan.index.unique);
+        let mut unique = self.indexes.iter().zip(&self.inputs).filter(|(plan, _)| plan.index.unique);
         if self.changes_key(change.old, change.new) {
             wanted.add(LockMode::Update, change.key.clone());
-        } else if !computed.any(|(_, inputs)| inputs.iter().flatten().any(is_changed)) {
+        } else if !unique.any(|(_, inputs)| inputs.iter().any(is_changed)) {
             return;
         }
         let [old, new] = [change.old, change.new].map(|row| self.unique_keys_of(row, context).unwrap_or_default());

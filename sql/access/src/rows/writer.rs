@@ -64,8 +64,10 @@ pub struct TableWriter {
     /// Name of the table's schema, for errors.
     pub schema: Arc<str>,
     pub(super) indexes: Vec<IndexPlan>,
-    /// For each index whose entries are costly to compute, the columns that they depend on.
-    pub(super) costly_inputs: Vec<Option<Vec<usize>>>,
+    /// For each index, the columns that its entries depend on.
+    pub(super) inputs: Vec<Vec<usize>>,
+    /// Those of the primary key; none for a hidden row id.
+    primary_columns: Vec<usize>,
     key_columns: Vec<usize>,
     /// Set if the change feed is to hear of its changes.
     recorder: Option<Box<Recorder>>,
@@ -94,9 +96,10 @@ pub struct NewRow {
 
 impl TableWriter {
     pub fn new(table: Arc<TableDescriptor>, schema: Arc<str>, indexes: Vec<IndexPlan>) -> Self {
-        let costly_inputs = indexes.iter().map(|index| index.costly_inputs(&table)).collect();
+        let inputs = indexes.iter().map(|index| index.columns(&table)).collect();
+        let primary_columns = table.primary().columns.iter().filter_map(|key| table.position(key.column)).collect();
         let key_columns = key_columns(&table);
-        Self { table, schema, indexes, costly_inputs, key_columns, recorder: None }
+        Self { table, schema, indexes, inputs, primary_columns, key_columns, recorder: None }
     }
 
     /// The same that records its changes if the table is journaled.
@@ -106,13 +109,11 @@ impl TableWriter {
 
     /// Positions of the columns that are read for a row's key and index entries when some columns change and the key does not.
     pub fn indexed_columns(&self, is_changed: &dyn Fn(usize) -> bool) -> Vec<usize> {
-        let primary = self.table.primary().columns.iter();
-        let mut columns: Vec<usize> = primary.filter_map(|key| self.table.position(key.column)).collect();
-        for (index, inputs) in self.indexes.iter().zip(&self.costly_inputs) {
+        let mut columns = self.primary_columns.clone();
+        for (index, inputs) in self.indexes.iter().zip(&self.inputs) {
             // As in `entries_of_change`.
-            let stays = inputs.as_ref().is_some_and(|inputs| !inputs.iter().copied().any(is_changed));
-            if !stays || index.exclusion.is_some() {
-                columns.extend(index.columns(&self.table));
+            if inputs.iter().copied().any(is_changed) || index.exclusion.is_some() {
+                columns.extend(inputs);
             }
         }
         columns
@@ -198,7 +199,10 @@ impl TableWriter {
     }
 
     async fn update_one(&self, change: &RowChange<'_>, pointers: &[Pointer], env: &mut WriteEnv<'_>) -> SqlResult<()> {
-        let new_key = self.key_after(change.key, change.new)?;
+        let new_key = match changes_any(&self.primary_columns, change.old, change.new) {
+            true => self.key_after(change.key, change.new)?,
+            false => change.key.clone(),
+        };
         let moved = new_key != *change.key;
         let (old_entries, new_entries) = self.entries_of_change(change, &new_key, &env.context)?;
         let fresh = lacking(&new_entries, if moved { &[] } else { &old_entries });
@@ -304,17 +308,16 @@ impl TableWriter {
         Ok(entries)
     }
 
-    /// A row's entries before and after a change, without those of costly indexes that it leaves as they are.
+    /// A row's entries before and after a change, without those of the indexes that it leaves as they are.
     fn entries_of_change(
         &self,
         change: &RowChange<'_>,
         new_key: &Bytes,
         context: &eval::Context<'_>,
     ) -> SqlResult<(Vec<Entry>, Vec<Entry>)> {
-        let stays = |at: &usize| is_unchanged(&change.old[*at], &change.new[*at]);
-        let (mut old, mut new) = (Vec::with_capacity(self.indexes.len()), Vec::with_capacity(self.indexes.len()));
-        for (index, inputs) in self.indexes.iter().zip(&self.costly_inputs) {
-            if new_key == change.key && inputs.as_ref().is_some_and(|inputs| inputs.iter().all(stays)) {
+        let (mut old, mut new) = (Vec::new(), Vec::new());
+        for (index, inputs) in self.indexes.iter().zip(&self.inputs) {
+            if new_key == change.key && !changes_any(inputs, change.old, change.new) {
                 continue;
             }
             index.add_entries(&self.table, (change.old, &change.key[..]), context, &mut old)?;
