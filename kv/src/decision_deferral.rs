@@ -1,8 +1,8 @@
 //! Whether the decision of a parallel commit may wait for another log entry to carry it.
 //!
-//! That saves an entry with its syncs and messages. But the next writer of one of the transaction's rows needs the decision, and has to
-//! demand it, which takes two round trips. So a node defers decisions only while it runs other transactions, whose entries are about to
-//! come, and not for a while after one was demanded.
+//! That saves an entry with its syncs and messages. But whoever meets one of the transaction's stored locks needs the decision, as every
+//! writer of its rows does below cluster version 4, and has to demand it, which takes two round trips. So a node defers decisions only
+//! while it runs other transactions, whose entries are about to come, and not for a while after one was demanded.
 
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 

@@ -17,7 +17,7 @@ const SPLITS_MAX: usize = 256;
 pub(crate) enum Urgency {
     /// Its locks last until it is resolved.
     Locked,
-    /// Its locks are released, so resolutions may wait for other log entries. The next writers of its rows wait for the decision.
+    /// Its locks are released, so resolutions may wait for other log entries.
     Released,
     /// The decision [may wait](crate::decision_deferral) too, and so may the messages of the resolutions.
     Deferred,

@@ -143,6 +143,9 @@ impl ClusterVersion {
     /// A time that most of the meta group's clocks agree on, and windows of timestamps that are given back.
     pub const CLUSTER_TIME: Self = Self(4);
 
+    /// Intents that are resolved before their transaction's record is decided, and the markers that they leave.
+    pub const COMMIT_MARKERS: Self = Self(4);
+
     /// CONNECTION LIMIT of a database, which an older node would neither apply nor keep.
     pub const DATABASE_CONNECTION_LIMITS: Self = Self(4);
 

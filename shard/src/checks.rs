@@ -72,12 +72,19 @@ pub(crate) struct Repairs {
 }
 
 impl Repairs {
-    fn resolve(&mut self, txn: u64, commit_ts: Timestamp, key: &Bytes) {
+    fn resolve(&mut self, txn: u64, commit_ts: Timestamp, key: &Bytes, early_ms: Option<u64>) {
         match self.resolutions.iter_mut().find(|resolve| resolve.txn == txn) {
             Some(resolve) => resolve.keys.push(key.clone()),
             None => {
                 let (commit_ts, keys) = (commit_ts.0, vec![key.clone()]);
-                self.resolutions.push(kv::ResolveCommand { txn, commit: true, commit_ts, keys, ..Default::default() });
+                self.resolutions.push(kv::ResolveCommand {
+                    txn,
+                    commit: true,
+                    commit_ts,
+                    keys,
+                    early_ms,
+                    ..Default::default()
+                });
             }
         }
     }
@@ -197,9 +204,15 @@ impl Replica {
                 None => Ok(()),
             };
         };
-        self.environment.await_decision(intent).await?;
-        match repairs.filter(|_| self.environment.oracle.cluster_version() >= ClusterVersion::STAGED_LOCKS) {
-            Some(repairs) => repairs.resolve(intent.txn, commit_ts, key),
+        let version = self.environment.oracle.cluster_version();
+        let is_early = repairs.is_some()
+            && version >= ClusterVersion::COMMIT_MARKERS
+            && !self.environment.commits.is_decided(owner);
+        if !is_early {
+            self.environment.await_decision(intent).await?;
+        }
+        match repairs.filter(|_| version >= ClusterVersion::STAGED_LOCKS) {
+            Some(repairs) => repairs.resolve(intent.txn, commit_ts, key, is_early.then(|| self.fresh().millis())),
             None => self.resolve_keys(owner, &committed(commit_ts), vec![key.clone()]).await?,
         }
         Ok(())

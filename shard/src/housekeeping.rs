@@ -4,6 +4,7 @@
 //! A transaction's record is normally forgotten by its coordinator. What stays behind is swept here. That of a committed
 //! one goes once every intent is resolved: until then it is the only thing that says so. That of an aborted one goes once
 //! it is older than the safe point and the shard has noted that nothing so old may open a record again (`SweepRecords`).
+//! A commit marker goes once its transaction's record is decided.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -116,7 +117,7 @@ async fn sweep_part(replica: &Replica, span: &kv::Span) -> Result<(bool, Option<
     }
     let mut resolved = false;
     for (txn, (intent, keys)) in by_txn {
-        let status = replica.environment.query(&intent, Instant::now(), Timestamp::ZERO).await?;
+        let status = replica.environment.query(&intent, Instant::now(), None).await?;
         if status.state() == txn_status::State::Pending {
             continue;
         }
@@ -220,6 +221,7 @@ impl Node {
 struct Ended {
     committed: Vec<(kv::TxnName, kv::TxnStatus)>,
     aborted: Vec<kv::TxnName>,
+    markers: Vec<(kv::TxnName, kv::TxnStatus)>,
 }
 
 async fn sweep_records(replica: &Arc<Replica>, before_ms: u64) -> Result<(), Failure> {
@@ -229,6 +231,14 @@ async fn sweep_records(replica: &Arc<Replica>, before_ms: u64) -> Result<(), Fai
         for (name, status) in ended.committed {
             other_shards.finish(TxnId(name.txn), name.primary, status).await;
         }
+    }
+    for (name, marker) in ended.markers {
+        let (primary, prepare_ts) = (marker.marker_of.clone().unwrap_or_default(), marker.commit_ts);
+        replica
+            .environment
+            .await_decision(&kv::Intent { txn: name.txn, primary, prepare_ts, ..kv::Intent::default() })
+            .await?;
+        replica.resolve_keys(TxnId(name.txn), &marker, vec![name.primary]).await?;
     }
     if ended.aborted.is_empty() {
         return Ok(());
@@ -257,7 +267,9 @@ fn ended_before(replica: &Replica, before_ms: u64) -> Result<Ended, Failure> {
         if range.contains(primary) {
             let name = kv::TxnName { txn: txn.0, primary: Bytes::copy_from_slice(primary) };
             let committed = status.state() == txn_status::State::Committed && status.decided_ms <= before_ms;
-            if is_swept(&status, before_ms) && ended.aborted.len() < RECORDS_MAX {
+            if status.marker_of.is_some() {
+                ended.markers.extend((committed && ended.markers.len() < RECORDS_MAX).then_some((name, status)));
+            } else if is_swept(&status, before_ms) && ended.aborted.len() < RECORDS_MAX {
                 ended.aborted.push(name);
             } else if committed && ended.committed.len() < RECORDS_MAX {
                 ended.committed.push((name, status));

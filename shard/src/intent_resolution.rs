@@ -120,12 +120,11 @@ impl Replica {
             return Ok(Met::Stale);
         }
         let met = Instant::now();
-        let above = if ts == Timestamp::MAX { Timestamp::ZERO } else { ts };
         loop {
             let changed = self.shared.latches.changed();
             let status = match self.environment.commits.commit_ts(TxnId(intent.txn)) {
                 Some(commit_ts) => committed(commit_ts),
-                None => self.environment.query(intent, met, above).await?,
+                None => self.environment.query(intent, met, Some(ts)).await?,
             };
             match status.state() {
                 // A late copy of a prepare has left it after the transaction's own was resolved.

@@ -197,7 +197,7 @@ impl Replica {
             if self.environment.commits.commit_ts(owner).is_some() {
                 return Ok(());
             }
-            let status = self.environment.query(&intent, met, Timestamp::ZERO).await?;
+            let status = self.environment.query(&intent, met, None).await?;
             if status.state() != txn_status::State::Pending {
                 self.resolve_keys(owner, &status, vec![key.clone()]).await?;
                 continue;

@@ -244,12 +244,14 @@ impl Environment {
     }
 
     /// Status of the transaction whose intent somebody has met here. One that looks dead is pushed; once patience is at its
-    /// end, one that is pending is pushed above `above`, if it can be, and one that is staged is found out about.
+    /// end, one that is pending is pushed above a reader's timestamp, if it can be, and one that is staged is found out about.
+    ///
+    /// A reader may hear of a commit that is not decided yet, and must not resolve the intent for that.
     pub(crate) async fn query(
         &self,
         intent: &kv::Intent,
         met: Instant,
-        above: Timestamp,
+        read_at: Option<Timestamp>,
     ) -> Result<kv::TxnStatus, Failure> {
         let Some(other_shards) = self.other_shards() else {
             return Err(Failure::Unreachable("the node is starting".to_owned()));
@@ -258,8 +260,9 @@ impl Environment {
         let push = is_gone || self.age_ms(intent) > RECORDLESS_GRACE_MS;
         let (txn, primary) = (intent.txn, intent.primary.clone());
         let find_out = met.elapsed() >= PATIENCE || u128::from(self.age_ms(intent)) >= PATIENCE.as_millis();
-        let above_ts = if find_out { above.0 } else { 0 };
-        let query = kv::QueryTxn { txn, primary, push, above_ts, one_phase: false, find_out };
+        let above_ts = read_at.filter(|ts| find_out && *ts != Timestamp::MAX).unwrap_or_default().0;
+        let is_for_read = read_at.is_some() && self.oracle.cluster_version() >= ClusterVersion::COMMIT_MARKERS;
+        let query = kv::QueryTxn { txn, primary, push, above_ts, one_phase: false, find_out, is_for_read };
         // A large transaction reads its own intents, and must not go on doing so once they are removed.
         if push && intent.batch > 0 && self.oracle.cluster_version() >= ClusterVersion::NODE_LEASES {
             let asked = other_shards.query(kv::QueryTxn { push: false, ..query.clone() }).await;
@@ -278,7 +281,7 @@ impl Environment {
     pub(crate) async fn query_to_end(&self, intent: &kv::Intent) -> Result<kv::TxnStatus, Failure> {
         let met = Instant::now();
         loop {
-            let status = self.query(intent, met, Timestamp::ZERO).await?;
+            let status = self.query(intent, met, None).await?;
             if !status.staged {
                 return Ok(status);
             }

@@ -2,7 +2,8 @@
 //!
 //! # What an answer means
 //! A key without an intent had none at some moment of the question. Asked for a timestamp, the shard gives it one above that
-//! timestamp, if ever: it counts as read there. Barred, it never gets one. A stored lock or read marker counts as an intent.
+//! timestamp, if ever: it counts as read there. Barred, it never gets one. A stored lock, a read marker or a commit marker counts
+//! as an intent.
 
 use proto::{
     Timestamp, TxnId,
@@ -11,6 +12,7 @@ use proto::{
 use sql_error::SqlState;
 
 use crate::{
+    apply::marked_commit,
     replica::{Failure, Replica},
     serving::At,
 };
@@ -34,7 +36,9 @@ impl Replica {
         for key in &find.keys {
             self.wait_for_key(key, above).await?;
             let intent = self.intent(key)?.filter(|intent| intent.txn == txn.0);
-            match intent.map(|intent| intent.prepare_ts).or_else(|| self.shared.kept.staged_at(txn, key)) {
+            // Read second, since it takes the intent's place. It counts first: an intent beside it is that of a late copy.
+            let marked = marked_commit(self.record(key, txn)?.as_ref());
+            match marked.or(intent.map(|intent| intent.prepare_ts)).or_else(|| self.shared.kept.staged_at(txn, key)) {
                 Some(ts) => found.highest_ts = found.highest_ts.max(ts),
                 None => found.all = false,
             }

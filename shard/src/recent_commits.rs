@@ -1,7 +1,7 @@
 //! Transactions that this node has been told are committed, so that a request that hits one of their intents need not query the record.
 //!
-//! A coordinator says so when it acknowledges a parallel commit, before the record is decided. Such an intent may be read at once. It
-//! may be resolved only once the record is decided too: until then its existence is what proves the commit.
+//! A coordinator says so when it acknowledges a parallel commit, before the record is decided. Such an intent may be read at once. Until
+//! the record is decided, its existence is what proves the commit, so whoever resolves it before leaves a commit marker in its place.
 //!
 //! This is a cache. Without an entry the record is queried.
 
@@ -18,13 +18,30 @@ const COMMITS_MAX: usize = 16 << 10;
 #[derive(Default)]
 pub(crate) struct RecentCommits {
     known: Mutex<Known>,
-    decided: Notify,
+    news: Notify,
 }
 
 #[derive(Default)]
 struct Known {
     commits: AHashMap<TxnId, Commit>,
     oldest_first: VecDeque<TxnId>,
+}
+
+impl Known {
+    fn insert(&mut self, txn: TxnId, commit: Commit) {
+        if let Some(earlier) = self.commits.get_mut(&txn) {
+            debug_assert_eq!(earlier.ts, commit.ts, "a transaction has one commit timestamp");
+            earlier.decision = earlier.decision.max(commit.decision);
+            return;
+        }
+        if self.oldest_first.len() == COMMITS_MAX
+            && let Some(oldest) = self.oldest_first.pop_front()
+        {
+            self.commits.remove(&oldest);
+        }
+        self.commits.insert(txn, commit);
+        self.oldest_first.push_back(txn);
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -51,23 +68,11 @@ impl RecentCommits {
     /// Its record says so.
     pub(crate) fn note_decided(&self, txn: TxnId, ts: Timestamp) {
         self.note(txn, Commit { ts, decision: Decision::Recorded });
-        self.decided.notify_waiters();
     }
 
     fn note(&self, txn: TxnId, commit: Commit) {
-        let mut known = self.known.lock();
-        if let Some(earlier) = known.commits.get_mut(&txn) {
-            debug_assert_eq!(earlier.ts, commit.ts, "a transaction has one commit timestamp");
-            earlier.decision = earlier.decision.max(commit.decision);
-            return;
-        }
-        if known.oldest_first.len() == COMMITS_MAX
-            && let Some(oldest) = known.oldest_first.pop_front()
-        {
-            known.commits.remove(&oldest);
-        }
-        known.commits.insert(txn, commit);
-        known.oldest_first.push_back(txn);
+        self.known.lock().insert(txn, commit);
+        self.news.notify_waiters();
     }
 
     pub(crate) fn commit_ts(&self, txn: TxnId) -> Option<Timestamp> {
@@ -83,16 +88,25 @@ impl RecentCommits {
         self.decision(txn) == Some(Decision::UnderWay)
     }
 
-    fn is_decided(&self, txn: TxnId) -> bool {
+    pub(crate) fn is_decided(&self, txn: TxnId) -> bool {
         self.decision(txn) == Some(Decision::Recorded)
     }
 
     /// Returns once this node hears that the record is decided, which may be never.
     pub(crate) async fn decided(&self, txn: TxnId) {
+        self.until(|| self.is_decided(txn).then_some(())).await;
+    }
+
+    /// Likewise that the transaction is committed.
+    pub(crate) async fn acknowledged(&self, txn: TxnId) -> Timestamp {
+        self.until(|| self.commit_ts(txn)).await
+    }
+
+    async fn until<T>(&self, find: impl Fn() -> Option<T>) -> T {
         loop {
-            let news = self.decided.notified();
-            if self.is_decided(txn) {
-                return;
+            let news = self.news.notified();
+            if let Some(found) = find() {
+                return found;
             }
             news.await;
         }

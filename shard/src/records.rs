@@ -9,6 +9,7 @@ use storage::Cf;
 use tokio::time::{Instant, timeout_at};
 
 use crate::{
+    intent_resolution::committed,
     local,
     node::PENDING_RECHECK,
     piggyback::{Applied, Piggyback},
@@ -90,10 +91,16 @@ impl Replica {
         if query.one_phase {
             return self.settle_one_phase(at, query).await;
         }
-        if let Some((decision, waiters)) = self.piggybacks.take_decision(TxnId(query.txn)) {
+        let (commits, txn) = (&self.environment.commits, TxnId(query.txn));
+        let needs_decision = !query.is_for_read || commits.commit_ts(txn).is_none();
+        if needs_decision && let Some((decision, waiters)) = self.piggybacks.take_decision(txn) {
             return self.commit_staged(at, decision).await.inspect(|_| waiters.tell(Applied::Demanded));
         }
-        let record = self.decided_record(&query).await?;
+        let record = tokio::select! {
+            biased;
+            commit_ts = commits.acknowledged(txn), if query.is_for_read => return Ok(committed(commit_ts)),
+            record = self.decided_record(&query) => record?,
+        };
         let mut status = record.clone().unwrap_or_default();
         // What is decided is decided, whoever leads.
         if status.state() != txn_status::State::Pending {
@@ -101,7 +108,7 @@ impl Replica {
         }
         // A prepared one waits for whoever ends it.
         let is_prepared = status.expires_ms == u64::MAX;
-        let is_gone = !is_prepared && self.environment.liveness.is_gone(TxnId(query.txn));
+        let is_gone = !is_prepared && self.environment.liveness.is_gone(txn);
         // It may be committed already: nobody can abort it here, or push its timestamp.
         if status.staged {
             if is_gone {
@@ -111,7 +118,7 @@ impl Replica {
         }
         let now_ms = self.fresh().millis();
         // That a coordinator which lives is late with its sign says that it has much to do.
-        let patience_ms = if self.environment.liveness.lives(TxnId(query.txn)) { BUSY_MS } else { 0 };
+        let patience_ms = if self.environment.liveness.lives(txn) { BUSY_MS } else { 0 };
         if query.push && (is_gone || status.expires_ms.saturating_add(patience_ms) < now_ms) {
             let abort =
                 kv::DecideCommand { txn: query.txn, primary: query.primary, now_ms, ..kv::DecideCommand::default() };
@@ -149,7 +156,7 @@ impl Replica {
         Ok(kv::TxnStatus { floor_ts: query.above_ts, ..status })
     }
 
-    fn record(&self, primary: &[u8], txn: TxnId) -> Result<Option<kv::TxnStatus>, Failure> {
+    pub(crate) fn record(&self, primary: &[u8], txn: TxnId) -> Result<Option<kv::TxnStatus>, Failure> {
         let key = local::record(primary, txn);
         let stored = self.engine().get(Cf::Local, &key).map_err(|error| read_failure(&error))?;
         let status = stored.map(|bytes| kv::TxnStatus::decode(&bytes[..])).transpose();

@@ -15,7 +15,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use bytes::Bytes;
 use parking_lot::RwLock;
 use proto::{
-    Timestamp, TxnId,
+    TxnId,
     kv::{self, command, txn_status},
 };
 use tokio::time::Instant;
@@ -152,7 +152,7 @@ impl Replica {
             let owner = owner(txn, &lock);
             let status = match lock.staged {
                 true => self.environment.query_to_end(&owner).await?,
-                false => self.environment.query(&owner, Instant::now(), Timestamp::ZERO).await?,
+                false => self.environment.query(&owner, Instant::now(), None).await?,
             };
             if status.state() != txn_status::State::Pending {
                 for keys in self.shared.kept.keys_of(txn).chunks(SWEPT_KEYS_MAX) {

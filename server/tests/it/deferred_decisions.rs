@@ -17,11 +17,11 @@ use crate::{
         Fate, LONG_MS, NAMES, RuledClient, everywhere, prepared, stage_of, status, txn, until_resolved, writer,
     },
     records::{now, send},
-    transactions::{Fixture, UPDATE, all, key, pairs, set},
+    transactions::{Fixture, UPDATE, all, key, set},
 };
 
 /// Does what a coordinator does until it has answered its client and released the locks.
-async fn acknowledge(fixture: &Fixture) -> Timestamp {
+pub(crate) async fn acknowledge(fixture: &Fixture) -> Timestamp {
     let (begun, keys) = (now(fixture).await, NAMES.map(key));
     let mut commit_ts = Timestamp::ZERO;
     for at in &keys {
@@ -50,7 +50,7 @@ async fn decide_deferred(fixture: &Fixture, commit_ts: Timestamp) -> bool {
     status.was_demanded
 }
 
-async fn assert_recorded(fixture: &Fixture, commit_ts: Timestamp) {
+pub(crate) async fn assert_recorded(fixture: &Fixture, commit_ts: Timestamp) {
     let status = status(fixture, txn(1)).await;
     assert_eq!((status.state(), status.commit_ts), (txn_status::State::Committed, commit_ts.0));
 }
@@ -76,15 +76,25 @@ async fn a_decision_that_nothing_carries_gets_an_entry_of_its_own() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_next_writer_of_a_row_demands_the_decision() {
+async fn a_query_of_the_record_demands_the_decision() {
     let fixture = Fixture::sharded().await;
     let commit_ts = acknowledge(&fixture).await;
     let mut deciding = pin!(decide_deferred(&fixture, commit_ts));
     assert!(poll!(&mut deciding).is_pending());
-    set(fixture.client(), &[("d", "next")]).await;
+    assert_recorded(&fixture, commit_ts).await;
     assert!(deciding.await);
-    assert_eq!(fixture.versions(&key("d"))[1..], [commit_ts]);
-    assert_eq!(all(fixture.client()).await, pairs(&[("a", "staged"), ("d", "next"), ("h", "staged")]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reader_hears_of_the_commit_without_a_decision() {
+    let fixture = Fixture::sharded().await;
+    let commit_ts = acknowledge(&fixture).await;
+    let mut deciding = pin!(decide_deferred(&fixture, commit_ts));
+    assert!(poll!(&mut deciding).is_pending());
+    let query = kv::QueryTxn { txn: txn(1), primary: key("a"), is_for_read: true, ..kv::QueryTxn::default() };
+    let status = fixture.client().query_txn(query).await.expect("the primary answers");
+    assert_eq!((status.state(), status.commit_ts), (txn_status::State::Committed, commit_ts.0));
+    assert!(!deciding.await);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -6,6 +6,7 @@ mod causality;
 mod checks;
 mod cliffs;
 mod cluster;
+mod commit_markers;
 mod concurrent_ddl;
 mod databases;
 mod ddl;

@@ -153,12 +153,24 @@ impl Run<'_> {
 
     /// Turns a transaction's intents into versions, or removes them. Answers what is left of the last span.
     pub(super) fn resolve(&mut self, command: kv::ResolveCommand) -> Result<response::Body, Fatal> {
+        let is_of_keys = command.spans.is_empty() && !command.forget_record;
+        assert!(
+            command.early_ms.is_none() || (command.commit && is_of_keys),
+            "only single intents of a commit go early"
+        );
         let commit = command.commit.then_some(Timestamp(command.commit_ts));
         self.shared.latches.note_applied(command.commit_ts);
         for key in &command.keys {
-            if let Some(intent) = self.read_intent(key)?.filter(|intent| intent.txn == command.txn) {
-                self.commit_intent(key, &intent, commit);
+            let intent = self.read_intent(key)?.filter(|intent| intent.txn == command.txn);
+            if let Some(intent) = &intent {
+                self.commit_intent(key, intent, commit);
                 self.intents.remove(key.clone());
+            }
+            // A later one is that of a late copy of the prepare, so the key's own is gone already.
+            match (intent.filter(|intent| intent.prepare_ts <= command.commit_ts), command.early_ms) {
+                (Some(intent), Some(now_ms)) => self.mark_commit(key, intent, command.commit_ts, now_ms)?,
+                (None, None) if command.commit => self.forget_commit_marker(key, TxnId(command.txn))?,
+                _ => {}
             }
         }
         let mut rest = Bytes::new();

@@ -21,4 +21,4 @@ mod snapshot;
 mod write_set;
 
 pub(crate) use machine::{Machine, Shared};
-pub(crate) use records::is_swept;
+pub(crate) use records::{is_swept, marked_commit};

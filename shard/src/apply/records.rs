@@ -2,6 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
+use bytes::Bytes;
 use prost::Message;
 use proto::{
     TxnId,
@@ -56,15 +57,16 @@ impl Run<'_> {
     pub(super) fn bar(&mut self, command: kv::BarCommand) -> Result<response::Body, Fatal> {
         let mut found = kv::FoundIntents { all: true, highest_ts: 0 };
         for key in &command.keys {
+            let record = local::record(key, TxnId(command.txn));
+            let present = self.read_record(&record)?;
             let intent = self.read_intent(key)?.filter(|intent| intent.txn == command.txn);
             let stored = || self.shared.kept.staged_at(TxnId(command.txn), key);
-            if let Some(ts) = intent.map(|intent| intent.prepare_ts).or_else(stored) {
+            if let Some(ts) = marked_commit(present.as_ref()).or(intent.map(|intent| intent.prepare_ts)).or_else(stored)
+            {
                 found.highest_ts = found.highest_ts.max(ts);
                 continue;
             }
             found.all = false;
-            let record = local::record(key, TxnId(command.txn));
-            let present = self.read_record(&record)?;
             if present.is_none() {
                 let state = txn_status::State::Aborted.into();
                 let status = kv::TxnStatus { state, decided_ms: command.now_ms, ..kv::TxnStatus::default() };
@@ -73,6 +75,41 @@ impl Run<'_> {
             }
         }
         Ok(response::Body::FoundIntents(found))
+    }
+
+    /// Keeps the proof that an intent was, when it is resolved before the decision. The primary's decides the record instead.
+    pub(super) fn mark_commit(
+        &mut self,
+        key: &[u8],
+        intent: kv::Intent,
+        commit_ts: u64,
+        now_ms: u64,
+    ) -> Result<(), Fatal> {
+        let record = local::record(key, TxnId(intent.txn));
+        let state = txn_status::State::Committed.into();
+        let committed = kv::TxnStatus { state, commit_ts, decided_ms: now_ms, ..kv::TxnStatus::default() };
+        match self.read_record(&record)? {
+            None if key != intent.primary => {
+                self.records.put(record, false, kv::TxnStatus { marker_of: Some(intent.primary), ..committed });
+            }
+            Some(present) if present.staged => {
+                let point = |key: &Bytes| kv::Span { start: key.clone(), end: proto::after_prefix(key) };
+                let intent_spans = present.staged_keys.iter().map(point).collect();
+                self.put_record(record, Some(&present), &kv::TxnStatus { intent_spans, ..committed });
+                self.after(Effect::Decided);
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Once the record says what the marker does.
+    pub(super) fn forget_commit_marker(&mut self, key: &[u8], txn: TxnId) -> Result<(), Fatal> {
+        let record = local::record(key, txn);
+        if marked_commit(self.read_record(&record)?.as_ref()).is_some() {
+            self.records.remove(record);
+        }
+        Ok(())
     }
 
     fn committed_in_one_phase(&mut self, command: &kv::DecideCommand) -> Result<Option<kv::TxnStatus>, Fatal> {
@@ -133,6 +170,11 @@ impl Run<'_> {
             .transpose()
             .map_err(|error| Fatal::damaged(format!("a transaction record is damaged: {error}")))
     }
+}
+
+/// The commit timestamp, if what is stored under a key is a commit marker.
+pub(crate) fn marked_commit(stored: Option<&kv::TxnStatus>) -> Option<u64> {
+    stored.filter(|status| status.marker_of.is_some()).map(|marker| marker.commit_ts)
 }
 
 /// Whether a record may go once nothing as old as `before_ms` can open one.
