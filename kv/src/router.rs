@@ -39,6 +39,8 @@ pub struct Route {
     pub automatic: bool,
     /// Whether it has a replication factor or a placement rule of its own.
     pub is_placed: bool,
+    /// Whether an operator has it refuse writes.
+    pub is_read_only: bool,
     /// Whether that rule keeps learners for reads, and whether it asks for read leases.
     pub(crate) has_read_replicas: bool,
     pub has_read_leases: bool,
@@ -173,6 +175,7 @@ fn route_of(range: &RangeDescriptor, leader: Option<NodeId>) -> Route {
         automatic: range.automatic,
         is_placed: range.replication_factor != 0 || range.rule.is_some(),
         has_read_replicas: range.rule.as_ref().is_some_and(|rule| !rule.read_replicas_in.is_empty()),
+        is_read_only: range.read_only,
         has_read_leases: range.rule.as_ref().is_some_and(|rule| rule.read_leases),
     }
 }

@@ -146,6 +146,9 @@ impl ClusterVersion {
     /// Intents that are resolved before their transaction's record is decided, and the markers that they leave.
     pub const COMMIT_MARKERS: Self = Self(4);
 
+    /// Tables that share their shards without being colocated. An older node would take them for colocated.
+    pub const SHARED_GROUPS: Self = Self(4);
+
     /// CONNECTION LIMIT of a database, which an older node would neither apply nor keep.
     pub const DATABASE_CONNECTION_LIMITS: Self = Self(4);
 

@@ -32,7 +32,8 @@ impl Replica {
             self.quantiles(choose.max_bytes).await?
         };
         let span = self.shared.span();
-        let borders = wanted.iter().filter_map(|key| border_near(self.engine(), &span, key).transpose());
+        let borders =
+            wanted.iter().filter_map(|key| border_near(self.engine(), &span, key, choose.max_bytes > 0).transpose());
         let mut keys = borders.collect::<storage::Result<Vec<_>>>().map_err(|error| read_failure(&error))?;
         keys.sort_unstable();
         keys.dedup();
@@ -71,7 +72,7 @@ fn quantiles(sizes: &[(Bytes, u64)], parts: u64) -> Vec<Bytes> {
 }
 
 /// The nearest allowed border to a key that leaves versions on both sides.
-fn border_near(engine: &dyn Engine, span: &Span, wanted: &[u8]) -> storage::Result<Option<Bytes>> {
+fn border_near(engine: &dyn Engine, span: &Span, wanted: &[u8], is_too_large: bool) -> storage::Result<Option<Bytes>> {
     let Some(key) = first_key(engine, wanted.max(&span.start), &span.end)? else { return Ok(None) };
     let around = |prefix: &[u8]| vec![Bytes::copy_from_slice(prefix), after_prefix(prefix)];
     let inside = match index_id(&key) {
@@ -79,12 +80,13 @@ fn border_near(engine: &dyn Engine, span: &Span, wanted: &[u8]) -> storage::Resu
         _ => key.clone(),
     };
     let candidates = match slot_part(&key) {
-        // Colocated rows stay together, so a slot is split only while one table has it to itself.
+        // Colocated rows stay together, so a slot is split only while one table has it to itself, or when it alone is
+        // too large for a shard. Any number of tables may share it.
         Some(slot) => {
             let (start, end) = (slot.max(&span.start), after_prefix(table_part(&key)));
             let other = first_key(engine, &end, &span.end)?.is_some_and(|next| next.starts_with(slot));
             let is_alone = !other && first_key(engine, start, table_part(&key))?.is_none();
-            around(slot).into_iter().chain(is_alone.then_some(inside)).collect()
+            around(slot).into_iter().chain((is_alone || is_too_large).then_some(inside)).collect()
         }
         // A change of the catalog commits in one phase.
         None if table_id(&key) == Some(SYSTEM_STORAGE) => around(table_part(&key)),
@@ -128,10 +130,14 @@ mod tests {
 
     /// The border for the second of the keys, which are all that a shard has.
     fn border(keys: &[Vec<u8>]) -> Option<Vec<u8>> {
+        border_of(keys, false)
+    }
+
+    fn border_of(keys: &[Vec<u8>], is_too_large: bool) -> Option<Vec<u8>> {
         let (engine, mut batch) = (MemoryEngine::default(), Batch::default());
         keys.iter().for_each(|key| batch.put(Cf::Data, mvcc::version_key(key, Timestamp(1)), [1]));
         engine.write(&batch).unwrap();
-        border_near(&engine, &Span::default(), &keys[1]).unwrap().map(Vec::from)
+        border_near(&engine, &Span::default(), &keys[1], is_too_large).unwrap().map(Vec::from)
     }
 
     #[test]
@@ -145,6 +151,13 @@ mod tests {
         assert_eq!(border(&[in_slot(0, 20, 1), in_slot(0, 20, 2)]), Some(in_slot(0, 20, 2)));
         assert_eq!(border(&[in_slot(0, 20, 1), in_slot(0, 20, 2), in_slot(0, 21, 1)]), None);
         assert_eq!(border(&[in_slot(0, 19, 1), in_slot(0, 20, 2)]), None);
+    }
+
+    #[test]
+    fn a_slot_of_several_tables_is_split_once_it_is_too_large_by_itself() {
+        let shared = [in_slot(0, 19, 1), in_slot(0, 20, 2), in_slot(0, 21, 1)];
+        assert_eq!(border_of(&shared, true), Some(in_slot(0, 20, 2)));
+        assert_eq!(border_of(&[&shared[..], &[in_slot(1, 19, 1)]].concat(), true), Some(slot(1)));
     }
 
     #[test]

@@ -30,9 +30,10 @@ def nodes():
         yield nodes
 
 
+# A sharded transfer writes 2.1 shards on average. A lone client also pays for its decision, unless it writes only one.
 @pytest.mark.parametrize(
     ("shards", "statements", "budget"),
-    [(1, SELECT, 0), (1, TRANSFER, 1), (3, SELECT, 0), (3, [UPDATE], 1), (3, TRANSFER, 5)],
+    [(1, SELECT, 0), (1, TRANSFER, 1), (3, SELECT, 0), (3, [UPDATE], 1), (3, TRANSFER, 3)],
     ids=["select", "transfer", "sharded select", "sharded update", "sharded transfer"],
 )
 def test_a_transaction_is_within_its_entries(nodes, shards, statements, budget):

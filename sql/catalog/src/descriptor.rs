@@ -382,14 +382,17 @@ pub enum Sharding {
     },
 }
 
-/// A part of the key space for tables whose rows are kept together by a hash: those with the same hash are in one slot, and all
-/// of a slot is in one shard. Most groups have one table.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// A part of the key space for tables whose rows are kept together by a hash: those with the same hash are in one slot, and a slot
+/// is in one shard unless it has outgrown that. Tables with equal ids share their shards; only those with equal groups are colocated.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ColocationGroup {
     /// Below 2³¹, given out together with storage ids.
     pub id: u32,
     /// Equal parts of the hash space; part of every key, so they stay as they are.
     pub slots: u16,
+    /// Tells apart the sets of colocated tables: 0 for that which the shards were made for, and random for each later one.
+    #[serde(default)]
+    pub colocation: u64,
 }
 
 /// The storage id that no table has.

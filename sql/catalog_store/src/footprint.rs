@@ -38,7 +38,7 @@ pub enum LockClass {
     RoutineName,
     OtherName,
     Comment,
-    /// A colocation group that a new table takes over.
+    /// A colocation group that a new table takes over or shares, or that gets a placement rule.
     Group,
     /// Of a role that makes shards, which must not count them in two transactions at once.
     ShardQuota,

@@ -39,6 +39,8 @@ impl Changes<'_> {
                 false => self.check_not_waiting(&table, "ALTER TABLE")?,
             }
         }
+        Box::pin(crate::shared_groups::leave_before(self, &table, actions, only)).await?;
+        let table = self.draft.table(table.oid)?;
         match actions {
             [AlterTable::SplitAt(rows)] => return self.split_at(&table, rows).await,
             [AlterTable::Reshard(options)] => return self.reshard(&table, options, only).await,

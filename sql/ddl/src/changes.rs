@@ -39,6 +39,8 @@ pub struct Actor {
     pub default_shards: u16,
     /// Likewise its placement rule.
     pub default_placement: catalog::Placement,
+    /// Whether it may lie in the shards of other tables.
+    pub shares_shards: bool,
 }
 
 /// A DDL statement under way.

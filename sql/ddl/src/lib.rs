@@ -81,6 +81,7 @@ mod set_schema;
 mod settings;
 mod shard_quota;
 mod sharding;
+mod shared_groups;
 mod spare_groups;
 pub mod staging;
 mod statistics;

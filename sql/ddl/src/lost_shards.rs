@@ -72,15 +72,10 @@ async fn decommissioned(client: &kv::Client) -> SqlResult<Vec<LostShard>> {
 pub(crate) async fn empty_elsewhere(changes: &mut Changes<'_>, table: &mut TableDescriptor) -> SqlResult<()> {
     changes.drop_storage(table)?;
     (table.statistics, table.storage_id) = (None, changes.own_storage().await?);
-    if let Sharding::Hash { group, .. } = &mut table.sharding {
-        let (oid, id) = (table.oid, group.id);
-        let shares = |other: &TableDescriptor| {
-            other.oid != oid && matches!(&other.sharding, Sharding::Hash { group, .. } if group.id == id)
-        };
-        let is_alone = !tables_of(&changes.draft.catalog).any(shares);
-        if is_alone {
-            *group = ColocationGroup { id: changes.new_storage().await?, ..*group };
-        }
+    if changes.draft.colocated_with(table).is_none()
+        && let Sharding::Hash { group, .. } = &mut table.sharding
+    {
+        *group = ColocationGroup { id: changes.new_storage().await?, ..*group };
     }
     if let Some(shard) = changes.lost.shard_of(table) {
         let message = format!("table \"{}\" would stay in shard {shard}, which has no replica left", table.name);

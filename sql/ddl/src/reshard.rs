@@ -55,6 +55,12 @@ impl Changes<'_> {
     ) -> SqlResult<()> {
         self.store.client().require_version(ClusterVersion::SELF_SHARDING, "resharding")?;
         let layouts = self.new_layouts(table, options, only).await?;
+        self.move_tables(layouts).await
+    }
+
+    /// Copies tables, each given as it is and with its new sharding.
+    #[boxed::future]
+    pub(crate) async fn move_tables(&mut self, layouts: Vec<(Arc<TableDescriptor>, TableDescriptor)>) -> SqlResult<()> {
         // What this transaction has written to the tables is in no snapshot, and it may hold locks that writers wait for.
         let is_online = !self.txn.kv.has_writes();
         let (mut moves, mut pins) = (Vec::new(), Vec::new());

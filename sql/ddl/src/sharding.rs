@@ -8,7 +8,7 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use types::ordered::hashes_alike;
 
 use super::Draft;
-use crate::Changes;
+use crate::{Changes, shared_groups};
 
 /// More shards than this for one table help nobody.
 const SHARDS_MAX: u16 = 4096;
@@ -45,7 +45,11 @@ impl Changes<'_> {
         let by_hash = options.by_hash.unwrap_or(shards > 1 || !options.key.is_empty());
         table.sharding = if by_hash {
             let columns = shard_key(options, table)?.unwrap_or_else(|| primary_key(table));
-            Sharding::Hash { shards, columns, group: self.group_for(shards).await? }
+            let group = match shared_groups::join(self, table, shards).await? {
+                Some(group) => group,
+                None => self.own_group(shards).await?,
+            };
+            Sharding::Hash { shards, columns, group }
         } else if options.key.is_empty() {
             Sharding::Range { shards }
         } else {
@@ -80,11 +84,11 @@ impl Changes<'_> {
     }
 
     /// A group for a table that is to have so many shards to itself.
-    async fn group_for(&mut self, shards: u16) -> SqlResult<ColocationGroup> {
+    pub(crate) async fn own_group(&mut self, shards: u16) -> SqlResult<ColocationGroup> {
         let slots = shards * SLOTS_PER_SHARD;
         match self.spare_group(slots, shards).await? {
             Some(group) => Ok(group),
-            None => Ok(ColocationGroup { id: self.new_storage().await?, slots }),
+            None => Ok(ColocationGroup { id: self.new_storage().await?, slots, colocation: 0 }),
         }
     }
 }
@@ -130,8 +134,8 @@ impl Draft {
         Ok(())
     }
 
-    /// Another table that has rows in the shards of this one.
-    fn colocated_with(&self, table: &TableDescriptor) -> Option<&Arc<TableDescriptor>> {
+    /// Another table that is colocated with this one.
+    pub(crate) fn colocated_with(&self, table: &TableDescriptor) -> Option<&Arc<TableDescriptor>> {
         let Sharding::Hash { group, .. } = &table.sharding else { return None };
         let is_beside = |other: &TableDescriptor| {
             other.oid != table.oid && matches!(&other.sharding, Sharding::Hash { group: its, .. } if its == group)

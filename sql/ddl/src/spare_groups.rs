@@ -36,11 +36,9 @@ impl Changes<'_> {
         }
         client.refresh_ranges().await?;
         for group in self.unused(fitting()).await?.into_iter().take(TRIED_MAX) {
-            let lock = (LockClass::Group.of(Oid::INVALID, group.id.into()), ObjectMode::AccessExclusive.into());
-            match self.lock(vec![lock], WaitPolicy::Nowait).await {
-                Err(error) if error.state() == SqlState::LockNotAvailable => continue,
-                locked => locked?,
-            };
+            if !try_lock(self, group, ObjectMode::AccessExclusive).await? {
+                continue;
+            }
             // Whoever had the lock may have committed a table in it.
             if let Some(group) = self.unused(vec![group]).await?.pop() {
                 return Ok(Some(group));
@@ -57,15 +55,28 @@ impl Changes<'_> {
         let committed = self.store.catalog().all().await?;
         let catalogs = committed.iter().map(|snapshot| &*snapshot.catalog).chain([&self.draft.catalog]);
         let used: BTreeSet<u32> = catalogs.flat_map(groups_in).collect();
-        let is_prepared = |id| self.prepared.iter().any(|(_, change)| change.needs(Oid(id)));
-        groups.retain(|group| !used.contains(&group.id) && !is_prepared(group.id));
+        groups.retain(|group| !used.contains(&group.id) && !is_prepared(self, *group));
         Ok(groups)
     }
 }
 
+/// Locks a group unless another transaction is in the way.
+pub(crate) async fn try_lock(changes: &mut Changes<'_>, group: ColocationGroup, mode: ObjectMode) -> SqlResult<bool> {
+    let lock = (LockClass::Group.of(Oid::INVALID, group.id.into()), mode.into());
+    match changes.lock(vec![lock], WaitPolicy::Nowait).await {
+        Err(error) if error.state() == SqlState::LockNotAvailable => Ok(false),
+        locked => locked.map(|_| true),
+    }
+}
+
+/// Whether a prepared transaction, which holds no lock on it any more, may have made a table in a group.
+pub(crate) fn is_prepared(changes: &Changes<'_>, group: ColocationGroup) -> bool {
+    changes.prepared.iter().any(|(_, change)| change.needs(Oid(group.id)))
+}
+
 /// The group that consists of exactly these shards, if they are as those of a new one would be.
 fn group_of(ranges: &[&Route], slots: u16) -> Option<ColocationGroup> {
-    let group = ColocationGroup { id: proto::group_at(&ranges.first()?.start)?, slots };
+    let group = ColocationGroup { id: proto::group_at(&ranges.first()?.start)?, slots, colocation: 0 };
     let (_, end) = key::group_span(group);
     if ranges.last()?.end != end || ranges.iter().any(|range| range.is_placed || range.automatic) {
         return None;

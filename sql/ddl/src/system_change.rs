@@ -71,6 +71,7 @@ fn actor(database: Oid) -> Actor {
         search_path: Arc::from([]),
         lock_timeout_ms: 0,
         default_shards: 1,
+        shares_shards: false,
         default_placement: catalog::Placement::default(),
         temp_schema: String::new(),
     }

@@ -5,7 +5,7 @@
 use std::collections::HashMap;
 
 use catalog::{
-    Descriptor, Sharding, TableDescriptor,
+    ColocationGroup, Descriptor, Sharding, TableDescriptor,
     sharding_hint::{CARRIER, ShardingHint, label},
 };
 
@@ -13,8 +13,8 @@ use crate::Source;
 
 /// Makes the hints of a catalog's tables.
 pub(crate) struct ShardingHints {
-    /// For each colocation group, the first label among its tables and how many these are.
-    groups: HashMap<u32, (String, usize)>,
+    /// For each set of colocated tables, the first label among its tables and how many these are.
+    groups: HashMap<ColocationGroup, (String, usize)>,
 }
 
 impl ShardingHints {
@@ -26,13 +26,13 @@ impl ShardingHints {
         {
             return None;
         }
-        let mut groups: HashMap<u32, (String, usize)> = HashMap::new();
+        let mut groups: HashMap<ColocationGroup, (String, usize)> = HashMap::new();
         for object in source.catalog.objects() {
             if let Descriptor::Table(table) = object
                 && let Sharding::Hash { group, .. } = &table.sharding
             {
                 let own = label(source.catalog.schema_name(table.schema).unwrap_or_default(), &table.name);
-                let (first, tables) = groups.entry(group.id).or_insert_with(|| (own.clone(), 0));
+                let (first, tables) = groups.entry(*group).or_insert_with(|| (own.clone(), 0));
                 *tables += 1;
                 if own < *first {
                     *first = own;
@@ -45,7 +45,7 @@ impl ShardingHints {
     /// Puts a table's hint behind the options of one of its columns.
     pub(crate) fn append(&self, table: &TableDescriptor, options: &mut Vec<String>) {
         let group = match &table.sharding {
-            Sharding::Hash { group, .. } => self.groups.get(&group.id).filter(|(_, tables)| *tables > 1),
+            Sharding::Hash { group, .. } => self.groups.get(group).filter(|(_, tables)| *tables > 1),
             Sharding::Range { .. } => None,
         };
         let Some(hint) = ShardingHint::of(table, group.map(|(first, _)| first.clone())) else { return };

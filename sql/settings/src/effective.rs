@@ -32,6 +32,8 @@ pub struct Effective {
     pub default_shards: u16,
     /// Likewise its placement rule.
     pub default_placement: catalog::Placement,
+    /// Whether it may lie in the shards of other tables.
+    pub shares_shards: bool,
     /// Policies filter rows; off: a statement that they would filter for fails.
     pub row_security: bool,
     /// `max_stack_depth`, which says how many calls may be inside each other.
@@ -112,6 +114,7 @@ impl Effective {
             columnar: Some(value("sharddb.columnar")).filter(|mode| *mode != "auto").map(|mode| mode == "on"),
             max_staleness: millis("sharddb.max_staleness"),
             default_shards: value("sharddb.default_shards").parse().unwrap_or(1),
+            shares_shards: value("sharddb.share_shards") == "on",
             default_placement: catalog::Placement {
                 replicas_in: value("sharddb.default_replicas_in").to_owned(),
                 leader_in: value("sharddb.default_leader_in").to_owned(),

@@ -574,6 +574,7 @@ impl SessionState {
             search_path: eval.search_path.clone(),
             lock_timeout_ms: settings.effective().lock_timeout_ms,
             default_shards: settings.effective().default_shards,
+            shares_shards: settings.effective().shares_shards,
             default_placement: settings.effective().default_placement.clone(),
             temp_schema: eval.temp_schema(),
         }

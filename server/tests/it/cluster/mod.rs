@@ -16,6 +16,7 @@ mod replica_gc;
 mod resharding;
 mod scans;
 mod settings;
+mod shared_shards;
 mod splitting;
 mod statistics;
 mod tokens;

@@ -17,7 +17,6 @@ use catalog::{
     row::{self, Pointer},
 };
 use functions::RelationUse;
-use proto::Timestamp;
 use sql_error::{SqlError, SqlResult};
 use types::Datum;
 
@@ -119,7 +118,7 @@ impl TableWriter {
         columns
     }
 
-    /// Gives a new row its key and index entries. A table without a primary key needs an [id](new_row_ids) for it.
+    /// Gives a new row its key and index entries. A table without a primary key needs an [id](super::new_row_ids) for it.
     pub fn make_keys(&self, new: &mut NewRow, id: Option<i64>, context: &eval::Context<'_>) -> SqlResult<()> {
         new.key = key::primary_key(&self.table, &new.row, id)?.into();
         (new.entries, new.writer) = (self.entries(&new.row, &new.key, context)?, context.session.writer()?);
@@ -393,24 +392,4 @@ impl TableWriter {
         }
         Ok(())
     }
-}
-
-/// A row id for a table without a primary key.
-pub async fn new_row_id(client: &kv::Client) -> SqlResult<i64> {
-    row_id(client, client.unique_timestamps(1).await?[0])
-}
-
-/// Several of them, ascending.
-pub async fn new_row_ids(client: &kv::Client, count: usize) -> SqlResult<Vec<i64>> {
-    client.unique_timestamps(count).await?.into_iter().map(|timestamp| row_id(client, timestamp)).collect()
-}
-
-/// A timestamp of the cluster, which is unique, behind four bits of the node. So each of 16 nodes appends at a place of its own, and a
-/// split can divide the inserts of a busy table. The ids of the upper eight are negative.
-fn row_id(client: &kv::Client, timestamp: Timestamp) -> SqlResult<i64> {
-    const TIMESTAMP_BITS: u32 = 60;
-    if timestamp.0 >> TIMESTAMP_BITS != 0 {
-        return Err(SqlError::internal("timestamps no longer fit a row id"));
-    }
-    Ok(((client.node().wrapping_sub(1) % 16) << TIMESTAMP_BITS | timestamp.0).cast_signed())
 }

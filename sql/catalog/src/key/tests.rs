@@ -131,7 +131,7 @@ fn integers_beyond_the_column_type_match_nothing_or_everything() {
     assert!(prefix_bounds(&table, table.primary(), &[huge], Bound::Unbounded, Bound::Unbounded).unwrap().is_empty());
 }
 
-const GROUP: ColocationGroup = ColocationGroup { id: 5, slots: 32 };
+const GROUP: ColocationGroup = ColocationGroup { id: 5, slots: 32, colocation: 0 };
 
 fn by_hash(columns: Vec<ColumnId>) -> Sharding {
     Sharding::Hash { shards: 8, columns, group: GROUP }

@@ -121,7 +121,7 @@ impl Planner<'_, '_> {
 
     /// Puts the table beside those that it was colocated with, if one of them is still spread as it was.
     fn rejoin_group(&mut self, catalog: &Catalog, old: &TableDescriptor, new: &mut TableDescriptor) {
-        let (Sharding::Hash { group: former, .. }, Sharding::Hash { shards: own_shards, .. }) =
+        let (Sharding::Hash { group: former, .. }, Sharding::Hash { shards: own_shards, group: own_group, .. }) =
             (&old.sharding, &mut new.sharding)
         else {
             return;
@@ -139,7 +139,7 @@ impl Planner<'_, '_> {
                 && group.slots == former.slots
                 && hashed_types(here) == hashed_types(then)
             {
-                *own_shards = *shards;
+                (*own_shards, own_group.colocation) = (*shards, group.colocation);
                 (new.replication_factor, new.placement) = (here.replication_factor, here.placement.clone());
                 self.groups.insert(former.id, group.id);
                 self.plan.needed.insert(here.oid);

@@ -3,7 +3,7 @@
 //! Rows are written in their order, whatever tables they go to. Neighbours that one table takes in the same way make one call of its
 //! writer, and the locks of all are prefetched together.
 
-use access::rows::{RowChange, forward, new_row_ids, yield_point};
+use access::rows::{RowChange, forward, new_row_ids, row_id_beside_writes, yield_point};
 use catalog::{TriggerEvent, key::forwarding::Fate};
 use kv::Lookahead;
 use proto::kv::LockMode;
@@ -26,12 +26,15 @@ impl Pipeline<'_> {
             return;
         }
         let needs_id = |row: &Row| row.step.inserts() && target.table(row.holder).descriptor().has_hidden_row_id();
-        let count = batch.live().iter().filter(|row| needs_id(row)).count();
-        let mut ids = match if count == 0 {
-            Ok(Vec::new())
-        } else {
-            Box::pin(new_row_ids(self.host.txn().client(), count)).await
-        } {
+        let mut keyless = batch.live().iter().filter(|row| needs_id(row));
+        let ids = match (keyless.next().map(|row| row.holder), keyless.count()) {
+            (None, _) => Ok(Vec::new()),
+            (Some(holder), 0) => Box::pin(row_id_beside_writes(target.table(holder).descriptor(), self.host.txn()))
+                .await
+                .map(|id| vec![id]),
+            (Some(_), others) => Box::pin(new_row_ids(self.host.txn().client(), 1 + others)).await,
+        };
+        let mut ids = match ids {
             Ok(ids) => ids.into_iter(),
             Err(error) => return batch.fail(0, error),
         };

@@ -318,7 +318,7 @@ impl Fixture {
                 Sharding::Hash { shards, columns: key[..columns.len()].to_vec(), group }
             }
             (_, Some(true)) => {
-                let group = ColocationGroup { id: oid + 3, slots: 2 * shards };
+                let group = ColocationGroup { id: oid + 3, slots: 2 * shards, colocation: 0 };
                 Sharding::Hash { shards, columns: key.clone(), group }
             }
             _ => Sharding::Range { shards },
