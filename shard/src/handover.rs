@@ -105,7 +105,7 @@ impl Handover {
         }
     }
 
-    /// For a split whose new shards begin at a key. `None` if a row is locked there, so that they have to be led here.
+    /// For a split whose new shards begin at a key. `None` if a row or a table is locked there, so that they have to be led here.
     pub(crate) fn close_from<'h>(replica: &'h Replica, first: &Bytes) -> Option<Closed<'h>> {
         match &mut *replica.handover.closed_from.lock() {
             // Another split is under way, and only one of the two will be applied.
@@ -114,7 +114,7 @@ impl Handover {
         }
         let closed = Closed(&replica.handover);
         let span = Span::new(&first[..], replica.shared.span().end);
-        (!replica.shared.locks.has_rows_in(&span)).then_some(closed)
+        (!replica.shared.locks.has_locks_in(&span)).then_some(closed)
     }
 
     /// After locks were granted on these keys, and before that is answered.

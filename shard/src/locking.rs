@@ -289,6 +289,9 @@ impl Replica {
         if lock.exclusive && step == TableStep::Empty {
             self.shared.locks.reopen(TxnId(header.txn), &table);
         }
+        if lock.exclusive {
+            Handover::check_open(self, &[span.end])?;
+        }
         self.check_still(at)
     }
 }

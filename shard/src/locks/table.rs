@@ -16,6 +16,7 @@ use tokio::{sync::oneshot, time::Instant};
 use super::{
     Mode,
     state::{Answer, IntentWait, Place, State, Tenure, Verdict},
+    transfer::concerns,
 };
 
 /// All locks of a node.
@@ -142,9 +143,12 @@ impl LockTable {
         found
     }
 
-    /// Whether a row in a span is locked or waited for.
-    pub(crate) fn has_rows_in(&self, span: &Span) -> bool {
-        self.state.lock().keys.keys().any(|key| is_in_table(key) && span.contains(key))
+    /// Whether a row in a span is locked or waited for, or a table there is locked against writers.
+    pub(crate) fn has_locks_in(&self, span: &Span) -> bool {
+        self.state.lock().keys.iter().any(|(key, entry)| {
+            concerns(span, key)
+                && (is_in_table(key) || entry.holders.conflict(TxnId::default(), TableMode::Writing.into()))
+        })
     }
 
     /// How many of the first keys other transactions hold against a mode.

@@ -96,7 +96,7 @@ impl LockTable {
 }
 
 /// Whether a key lies in a span, or is a table's that has keys there.
-fn concerns(span: &Span, key: &Bytes) -> bool {
+pub(super) fn concerns(span: &Span, key: &Bytes) -> bool {
     if is_in_table(key) {
         return span.contains(key);
     }
@@ -110,6 +110,22 @@ mod tests {
 
     fn key(name: &'static str) -> Bytes {
         Bytes::from_static(name.as_bytes())
+    }
+
+    #[test]
+    fn new_shards_need_the_locks_of_rows_and_those_that_keep_writers_from_a_table() {
+        for (name, mode, is_needed) in [
+            ("tab1", TableMode::Exclusive.into(), false),
+            ("tab2", TableMode::Writing.into(), false),
+            ("tab2", TableMode::Frozen.into(), true),
+            ("tab3", TableMode::Exclusive.into(), true),
+            ("tab2row1", LockMode::Update.into(), false),
+            ("tab2row5", LockMode::KeyShare.into(), true),
+        ] {
+            let locks = LockTable::default();
+            assert!(matches!(locks.request(TxnId(1), &key(name), mode, false), Answer::Granted));
+            assert_eq!(locks.has_locks_in(&Span::new("tab2row5", "")), is_needed, "{name}");
+        }
     }
 
     #[test]
