@@ -2,7 +2,7 @@
 
 use proto::{ClusterVersion, ShardId, kv::Span, meta::LostShard};
 
-use crate::{Client, Result};
+use crate::{Client, Result, Route};
 
 impl Client {
     /// The shards whose voters are all down, and dead or decommissioned; in key order.
@@ -12,6 +12,11 @@ impl Client {
             return Ok(Vec::new());
         }
         self.meta().cluster().lost_shards().await
+    }
+
+    /// False if one of a shard's replicas is in this process or at a node that it is connected to.
+    pub fn may_be_lost(&self, route: &Route) -> bool {
+        !route.replicas.iter().any(|node| self.is_near(*node) || self.inner.transport.is_connected(*node))
     }
 
     /// Replaces a lost shard by an empty one, and waits until that serves.

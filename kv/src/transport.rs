@@ -23,6 +23,11 @@ pub trait Transport: Send + Sync {
         Vec::new()
     }
 
+    /// Whether a connection to another node is up.
+    fn is_connected(&self, _node: NodeId) -> bool {
+        false
+    }
+
     /// Sends one request to `node`.
     fn call<'a>(&'a self, node: NodeId, request: Request) -> BoxFuture<'a, Response>;
 }

@@ -6,7 +6,7 @@ use ::kv::{BoxFuture, Transport};
 use fragment::{FragmentStream, FragmentTransport};
 use proto::{NodeId, kv};
 
-use crate::Nodes;
+use crate::{Nodes, PeerState};
 
 /// This node and the others. Cheap to clone.
 #[derive(Clone)]
@@ -26,6 +26,10 @@ impl NearAndFar {
 impl Transport for NearAndFar {
     fn others(&self) -> Vec<NodeId> {
         self.far.known()
+    }
+
+    fn is_connected(&self, node: NodeId) -> bool {
+        matches!(self.far.state(node), PeerState::Up)
     }
 
     fn call<'a>(&'a self, node: NodeId, mut request: kv::Request) -> BoxFuture<'a, kv::Response> {

@@ -60,6 +60,7 @@ fn new_tables_take_the_shards_of_dropped_ones() {
 fn shards_that_a_table_has_or_may_have_are_not_taken() {
     let process = Process::start();
     let session = &mut Raw::session(process.sql);
+    run(session, "SET sharddb.share_shards = off");
     run(session, &spread("kept", 2));
     let mut known = shards(session);
     let mut makes_more = |sql: &str| {

@@ -8,7 +8,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use catalog::{
-    Catalog, Descriptor, Difference, EventTriggerDescriptor, SchemaDescriptor, SharedMap, TableDescriptor,
+    Catalog, Descriptor, Difference, EventTriggerDescriptor, SchemaDescriptor, Sharding, SharedMap, TableDescriptor,
     key::PRIMARY_INDEX,
 };
 use proto::{
@@ -93,6 +93,16 @@ impl Footprint {
     }
 }
 
+/// A table's hash group, and how it locks that: no table may come to share one that gets a replication factor or a rule.
+fn group_claim(object: &Descriptor) -> Option<(u32, ObjectMode)> {
+    let Descriptor::Table(table) = object else { return None };
+    match table.sharding {
+        Sharding::Hash { group, .. } if table.is_placed() => Some((group.id, AccessExclusive)),
+        Sharding::Hash { group, .. } if group.colocation != 0 => Some((group.id, AccessShare)),
+        _ => None,
+    }
+}
+
 struct Builder<'c> {
     footprint: Footprint,
     after: &'c Catalog,
@@ -128,6 +138,11 @@ impl Builder<'_> {
             && !same_parts(schema, as_schema(old))
         {
             self.lock(LockClass::SchemaParts.of(self.database, 0), ShareUpdateExclusive);
+        }
+        if let Some(claim @ (group, mode)) = group_claim(new)
+            && old.and_then(group_claim) != Some(claim)
+        {
+            self.lock(LockClass::Group.of(Oid::INVALID, group.into()), mode);
         }
         let known = old.map(|old| self.names(old)).unwrap_or_default();
         for name in self.names(new).difference(&known) {

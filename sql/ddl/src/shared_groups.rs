@@ -5,14 +5,14 @@
 //!
 //! # Invariants
 //! * A group with more than one set of colocated tables has no replication factor or rule of its own: a table leaves before it gets one.
-//! * Whoever joins a group holds a weak lock on it, and whoever gives it a rule a strong one. Both look at the newest catalog afterwards.
+//! * Joining a group and giving it a rule have conflicting [footprints](catalog_store::Footprint), so the later one sees the other.
 
 use std::sync::Arc;
 
 use access::rows::wire_span;
 use catalog::{ColocationGroup, Sharding, TableDescriptor, key};
 use plan::AlterTable;
-use proto::{ClusterVersion, ObjectMode};
+use proto::ClusterVersion;
 use sql_error::SqlResult;
 
 use crate::{
@@ -23,7 +23,7 @@ use crate::{
 
 /// A place for a table in the shards of others, if there are such.
 pub(crate) async fn join(
-    changes: &mut Changes<'_>,
+    changes: &Changes<'_>,
     table: &TableDescriptor,
     shards: u16,
 ) -> SqlResult<Option<ColocationGroup>> {
@@ -47,10 +47,7 @@ pub(crate) async fn join(
     });
     // Groups that were made at the same time stay apart, but only one of them grows.
     let Some(group) = fitting.min_by_key(|group| group.id) else { return Ok(None) };
-    if !try_lock(changes, group, ObjectMode::AccessShare).await?
-        || has_table(changes, group, TableDescriptor::is_placed).await?
-        || !takes_rows(client, group).await?
-    {
+    if has_table(changes, group, TableDescriptor::is_placed).await? || !takes_rows(client, group).await? {
         return Ok(None);
     }
     Ok(Some(ColocationGroup { colocation: rand::random_range(1..=u64::MAX), ..group }))
@@ -76,8 +73,8 @@ pub(crate) async fn leave_before(
         if changes.draft.colocated_with(&old).is_some() {
             return Ok(());
         }
-        let is_alone = try_lock(changes, group, ObjectMode::AccessExclusive).await?
-            && !has_table(changes, group, |other| other.oid != old.oid).await?;
+        let is_alone =
+            try_lock(changes, group).await? && !has_table(changes, group, |other| other.oid != old.oid).await?;
         if !is_alone {
             let sharding = Sharding::Hash { shards, columns, group: changes.own_group(shards).await? };
             let new = TableDescriptor { sharding, ..TableDescriptor::clone(&old) };
@@ -111,6 +108,11 @@ async fn has_table(
 /// Whether a new table would work in the shards of a group as in new ones.
 async fn takes_rows(client: &kv::Client, group: ColocationGroup) -> SqlResult<bool> {
     let span = wire_span(key::group_span(group));
-    let is_special = client.ranges().within(&span.start, &span.end).any(|route| route.is_placed || route.is_read_only);
-    Ok(!is_special && !client.lost_shards().await?.iter().any(|shard| kv::is_partly_in(&span, shard)))
+    let ranges = Arc::clone(&client.ranges());
+    let routes = || ranges.within(&span.start, &span.end);
+    if routes().any(|route| route.is_placed || route.is_read_only) {
+        return Ok(false);
+    }
+    let is_doubtful = routes().any(|route| client.may_be_lost(route));
+    Ok(!is_doubtful || !client.lost_shards().await?.iter().any(|shard| kv::is_partly_in(&span, shard)))
 }

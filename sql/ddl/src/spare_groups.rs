@@ -36,7 +36,7 @@ impl Changes<'_> {
         }
         client.refresh_ranges().await?;
         for group in self.unused(fitting()).await?.into_iter().take(TRIED_MAX) {
-            if !try_lock(self, group, ObjectMode::AccessExclusive).await? {
+            if !try_lock(self, group).await? {
                 continue;
             }
             // Whoever had the lock may have committed a table in it.
@@ -61,8 +61,8 @@ impl Changes<'_> {
 }
 
 /// Locks a group unless another transaction is in the way.
-pub(crate) async fn try_lock(changes: &mut Changes<'_>, group: ColocationGroup, mode: ObjectMode) -> SqlResult<bool> {
-    let lock = (LockClass::Group.of(Oid::INVALID, group.id.into()), mode.into());
+pub(crate) async fn try_lock(changes: &mut Changes<'_>, group: ColocationGroup) -> SqlResult<bool> {
+    let lock = (LockClass::Group.of(Oid::INVALID, group.id.into()), ObjectMode::AccessExclusive.into());
     match changes.lock(vec![lock], WaitPolicy::Nowait).await {
         Err(error) if error.state() == SqlState::LockNotAvailable => Ok(false),
         locked => locked.map(|_| true),
