@@ -5,8 +5,8 @@
 //! the answers to its prepares, and tells its client; then it has the record say so and resolves the intents.
 //!
 //! # How coordinator and others agree
-//! * An intent of a staged transaction never changes and goes only once the record says how it ended. So whoever finds all
-//!   of them finds the same commit timestamp as the coordinator does.
+//! * An intent of a staged transaction never changes, and it or its commit marker stays until the record says how it ended. So
+//!   whoever finds all of them finds the same commit timestamp as the coordinator does.
 //! * That does not hold for a prepare that is applied twice. In between, others may have decided the transaction and resolved the
 //!   intent, and the second answer is then that of a new one. So a coordinator that has repeated a prepare goes by the record.
 //! * Whoever wants to abort bars a missing key first ([`FindIntents.bar`](kv::FindIntents)), so that the coordinator never

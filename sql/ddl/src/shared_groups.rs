@@ -1,7 +1,7 @@
 //! Hash-sharded tables that lie in the same shards without being colocated.
 //!
 //! A commit costs a Raft entry at each shard that it writes. So tables of one database and owner that ask for equally many shards get the
-//! same ones, and a transaction over any number of them writes at most that many.
+//! same ones, and a transaction over several of them writes fewer shards.
 //!
 //! # Invariants
 //! * A group with more than one set of colocated tables has no replication factor or rule of its own: a table leaves before it gets one.
