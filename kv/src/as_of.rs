@@ -24,8 +24,9 @@ use sql_error::SqlState;
 use tokio::time::Instant;
 
 use crate::{
-    Client, Error, Result, Route,
+    Client, Error, ReadLeases, Result, Route,
     client::{Routed, failure_of, unexpected},
+    read_leases::Lease,
     retry::Stale,
 };
 
@@ -155,33 +156,67 @@ impl Client {
         at: ReadAt,
         body: request::Body,
     ) -> Result<Routed<response::Body>> {
-        let leased = self.read_leases().replica(route).filter(|_| at.ts != 0);
-        if !at.past && leased.is_none() {
-            return self.send(route, at.txn, body).await;
+        if at.past {
+            return Box::pin(self.send_past_read(route, at, body)).await;
         }
-        Box::pin(self.send_to_follower(route, at, leased, body)).await
+        if at.ts != 0
+            && let Some(lease) = ReadLeases::for_read(self, route)
+            && let Some(answer) = Box::pin(self.read_leased(route, lease, at.txn, body.clone())).await?
+        {
+            return Ok(Routed::Done(answer));
+        }
+        self.send(route, at.txn, body).await
     }
 
-    async fn send_to_follower(
+    async fn send_past_read(&self, route: &Route, at: ReadAt, body: request::Body) -> Result<Routed<response::Body>> {
+        let near = match self.read_leases().replica(route).filter(|_| at.ts != 0) {
+            None => self.past_route(route, Timestamp(at.ts)).await?,
+            leased => leased,
+        };
+        if let Some(near) = near
+            && let Some(answer) = self.read_at_replica(route, near, true, body.clone()).await?
+        {
+            return Ok(Routed::Done(answer));
+        }
+        let header = kv::Header { shard: route.shard.0, epoch: route.epoch.0, past: true, ..kv::Header::default() };
+        self.send_headed(route, header, body).await
+    }
+
+    /// Reads under a lease. `None` if the leader has to answer instead, as it will until there is a new lease.
+    pub(crate) async fn read_leased(
         &self,
         route: &Route,
-        at: ReadAt,
-        leased: Option<(NodeId, u64)>,
+        lease: Lease,
+        txn: TxnId,
         body: request::Body,
-    ) -> Result<Routed<response::Body>> {
-        let header = kv::Header { shard: route.shard.0, epoch: route.epoch.0, past: at.past, ..kv::Header::default() };
-        let near = if leased.is_some() { leased } else { self.past_route(route, Timestamp(at.ts)).await? };
-        if let Some((node, past_index)) = near {
-            let header = kv::Header { past_index, ..header.clone() };
-            let answer = self.exchange(node, header, body.clone()).await.ok_or_else(|| unexpected("a read"))?;
-            match failure_of(&answer) {
-                None => return Ok(Routed::Done(answer)),
-                Some(kind @ Kind::Refused(_)) => return Err(Error::from_failure(kind)),
-                // Whatever keeps the follower from answering: the leader knows.
-                Some(kind) => tracing::debug!(shard = %route.shard, %node, ?kind, "a replica could not read the past"),
+    ) -> Result<Option<response::Body>> {
+        let answer = self.read_at_replica(route, lease.replica, false, body).await?;
+        if answer.is_none() {
+            self.read_leases().give_up(route.shard);
+        }
+        // No intent stands under a lease, but that may be because others have removed this transaction's.
+        self.check_intents(txn).await?;
+        Ok(answer)
+    }
+
+    /// Reads at a replica once it has applied the log up to an index. `None` whatever keeps it from answering: the leader knows.
+    pub(crate) async fn read_at_replica(
+        &self,
+        route: &Route,
+        (node, past_index): (NodeId, u64),
+        past: bool,
+        body: request::Body,
+    ) -> Result<Option<response::Body>> {
+        let header = kv::Header { shard: route.shard.0, epoch: route.epoch.0, past, past_index, ..Default::default() };
+        let answer = self.exchange(node, header, body).await.ok_or_else(|| unexpected("a read"))?;
+        match failure_of(&answer) {
+            None => Ok(Some(answer)),
+            Some(kind @ Kind::Refused(_)) if past => Err(Error::from_failure(kind)),
+            Some(kind) => {
+                tracing::debug!(shard = %route.shard, %node, ?kind, "a replica could not read at a closed timestamp");
+                Ok(None)
             }
         }
-        self.send_headed(route, header, body).await
     }
 
     /// A replica that is nearer than the leader.

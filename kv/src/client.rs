@@ -15,7 +15,7 @@ use telemetry::round_trips;
 
 use crate::{
     Error, MetaClient, RangeMap, ReadLeases, Regions, Result, Route, TaskRegistry, Transport, Txn, TxnOptions,
-    as_of::{Past, ReadAt},
+    as_of::Past,
     decision_deferral::DecisionDeferral,
     locks::{fast_path::FastPath, releasing::Releasing, sites::Running},
     node_lease::NodeLease,
@@ -206,9 +206,16 @@ impl Client {
         let mut attempts = Attempts::default();
         loop {
             let route = self.ranges().route(key).clone();
-            let ts = self.read_leases().of(&route).map_or(0, |lease| lease.high_water.0);
-            let body = request::Body::Get(kv::Get { keys: vec![key.clone()], read_ts: ts, deleted_since: 0 });
-            match self.send_read(&route, ReadAt { txn, ts, past: false }, body).await? {
+            let get = |read_ts| request::Body::Get(kv::Get { keys: vec![key.clone()], read_ts, deleted_since: 0 });
+            let leased = match ReadLeases::for_read(self, &route) {
+                Some(lease) => Box::pin(self.read_leased(&route, lease, txn, get(lease.high_water.0))).await?,
+                None => None,
+            };
+            let answer = match leased {
+                Some(answer) => Routed::Done(answer),
+                None => self.send(&route, txn, get(0)).await?,
+            };
+            match answer {
                 Routed::Done(response::Body::Get(mut got)) if got.versions.len() == 1 => {
                     return Ok(got.versions.swap_remove(0));
                 }

@@ -67,7 +67,7 @@ pub(crate) async fn local_snapshot(client: &Client, spans: &[kv::Span]) -> Resul
     }
     let (map, mut snapshot, mut asked) = (client.ranges(), Timestamp::ZERO, BTreeMap::new());
     for (route, _) in spans.iter().flat_map(|span| map.routes(span)) {
-        match client.read_leases().of(&route) {
+        match client.read_leases().declared(&route) {
             Some(lease) => snapshot = snapshot.max(lease.high_water),
             None if client.regions().is_home(route.node) && asked.len() < ASKED_SHARDS_MAX => {
                 drop(asked.insert(route.shard, route))

@@ -43,8 +43,7 @@ pub(crate) async fn fetch_each(
         client.check_snapshot(at.ts)?;
         // One look at the buffer spares two for each span.
         let own = Some(own).filter(|own| has_writes_among(own, scans));
-        let mut groups = grouped(client, own, scans);
-        groups.retain(|group| client.read_leases().replica(&group.route).is_none());
+        let groups = grouped(client, own, scans);
         let requests: Vec<_> = groups.iter().map(|group| send(client, at, group, scans)).collect();
         for (group, results) in groups.iter().zip(try_join_all(requests).await?) {
             // If the route is stale, the group's first scan finds the new one, and the others wait for the next call.
@@ -68,7 +67,7 @@ pub(crate) async fn fetch_each(
             }
         }
     }
-    // A single scan follows a range that has moved, and finds the nearest replica for a read of the past or under a lease.
+    // A single scan follows a range that has moved, and finds the nearest replica for a read of the past.
     let missing = scans.iter().zip(&answers).filter(|(_, answer)| answer.is_none());
     let singles: Vec<_> =
         missing.map(|((span, options), _)| fetch_with_own(client, (at, own), span, *options)).collect();
@@ -128,7 +127,7 @@ async fn send(
     let (spans, max_rows) =
         group.parts.iter().map(|(at, part)| (kv::Span::clone(part), scans[*at].1.batch_rows)).unzip();
     let body = request::Body::ScanSpans(kv::ScanSpans { spans, max_rows, read_ts: at.ts, reverse: group.reverse });
-    match client.send(&group.route, at.txn, body).await? {
+    match client.send_read(&group.route, at, body).await? {
         Routed::Done(response::Body::ScanSpans(answer)) if !answer.results.is_empty() => Ok(Some(answer.results)),
         Routed::Done(_) => Err(unexpected("ScanSpans")),
         Routed::Stale(_) => Ok(None),

@@ -15,7 +15,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::{
     Error, Meta,
     oracle::COUNT_MAX,
-    placement::{dead_node_after_ms, max_bytes, move_rate},
+    placement::{dead_node_after_ms, has_automatic_read_leases, max_bytes, move_rate},
     state::{Counter, State},
 };
 
@@ -197,6 +197,7 @@ impl Meta {
             shard_move_rate: move_rate(state),
             lease,
             dead_node_after_ms: dead_node_after_ms(state),
+            automatic_read_leases: has_automatic_read_leases(state),
         }))
     }
 

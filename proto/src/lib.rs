@@ -59,8 +59,43 @@ pub mod kv {
         }
     }
 
-    /// How long a leader honours a read lease. Holders renew theirs with each heartbeat, so one that is lost does no harm.
-    pub const READ_LEASE_TIME: std::time::Duration = std::time::Duration::from_secs(3);
+    /// Why a node holds a read lease.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum ReadLeaseKind {
+        /// The table's option `read_leases` asks for it, for readers in other regions.
+        Declared,
+        /// The node reads the shard often, and nobody writes it.
+        Automatic,
+    }
+
+    impl ReadLeaseKind {
+        pub const ALL: [Self; 2] = [Self::Declared, Self::Automatic];
+
+        /// How long a leader honours it. That is also how long a failed holder or leader can delay a write.
+        pub const fn time(self) -> std::time::Duration {
+            match self {
+                // Renewed with each heartbeat, so one that is lost does no harm.
+                Self::Declared => std::time::Duration::from_secs(3),
+                // Nobody has asked for it, so it must cost less than an election.
+                Self::Automatic => std::time::Duration::from_millis(500),
+            }
+        }
+    }
+
+    impl Range {
+        /// Whether read leases of a kind may be out.
+        pub fn is_read_leased(&self, kind: ReadLeaseKind) -> bool {
+            match kind {
+                ReadLeaseKind::Declared => self.read_leased,
+                ReadLeaseKind::Automatic => self.automatically_read_leased,
+            }
+        }
+
+        /// Whether any may be.
+        pub fn has_read_leases(&self) -> bool {
+            self.read_leased || self.automatically_read_leased
+        }
+    }
 
     impl Rank {
         /// The most entries that may be wanted, which bounds the answer.

@@ -149,6 +149,9 @@ impl ClusterVersion {
     /// Tables that share their shards without being colocated. An older node would take them for colocated.
     pub const SHARED_GROUPS: Self = Self(4);
 
+    /// Short read leases on shards without that option, and the mark that they leave in a range.
+    pub const AUTOMATIC_READ_LEASES: Self = Self(4);
+
     /// CONNECTION LIMIT of a database, which an older node would neither apply nor keep.
     pub const DATABASE_CONNECTION_LIMITS: Self = Self(4);
 

@@ -10,10 +10,12 @@ use proto::{
 use storage::{Cf, Snapshot};
 
 use crate::{
+    intent_resolution::Overlay,
     mvcc::{Direction, VersionCursor},
     node::Node,
     read::{Rows, committed_version, inner_span},
     replica::{Failure, Replica, read_failure},
+    scan_spans::hull,
 };
 
 /// How long a reader waits for a replica to apply the log up to where the timestamp was closed. After that the leader is asked.
@@ -37,48 +39,60 @@ impl Replica {
         Err(Failure::Refused(kv::Refused { sqlstate: "55000".to_owned(), message }))
     }
 
-    async fn past_view(
+    /// Answers a read at a closed timestamp: as a leader does, but from the versions alone.
+    pub(crate) async fn read_closed(
+        &self,
+        header: &kv::Header,
+        body: request::Body,
+    ) -> Result<response::Body, Failure> {
+        let (span, read_ts) = match &body {
+            request::Body::Get(get) => (hull_of_keys(&get.keys), get.read_ts),
+            request::Body::Scan(scan) => (Some(scan.span.clone().unwrap_or_default()), scan.read_ts),
+            request::Body::ScanSpans(scans) => (hull(&scans.spans), scans.read_ts),
+            _ => (None, 0),
+        };
+        let (whole, ts) = (span.clone().unwrap_or_default(), Timestamp(read_ts));
+        let read = || match body {
+            request::Body::Get(get) => {
+                let versions = get.keys.iter().map(|key| self.read_version(key, ts)).collect::<Result<_, _>>()?;
+                Ok(response::Body::Get(kv::GetResult { versions, deletions: Vec::new() }))
+            }
+            request::Body::Scan(scan) => {
+                self.scan_versions(&scan, ts, &whole, Overlay::new()).map(response::Body::Scan)
+            }
+            request::Body::ScanSpans(scans) => {
+                self.scan_versions_of_spans(scans, ts, &whole, None).map(response::Body::ScanSpans)
+            }
+            _ => Err(Failure::Internal("a request that is no read".to_owned())),
+        };
+        self.at_closed(header, span.as_slice(), read_ts, read).await?
+    }
+
+    /// Reads spans at a closed timestamp, once the log is applied as far as the request says.
+    async fn at_closed<T>(
         &self,
         header: &kv::Header,
         spans: &[kv::Span],
         read_ts: u64,
-    ) -> Result<Box<dyn Snapshot>, Failure> {
+        read: impl FnOnce() -> T,
+    ) -> Result<T, Failure> {
         if read_ts == 0 || !self.applies(header.past_index, LAG_MAX).await {
             return Err(self.not_leader());
         }
-        let view = self.view(header, spans, header.past_index)?;
-        // Dropped meanwhile, versions may be missing in the view.
+        let found = self.read_in_range(header, spans, read)?;
+        // Afterwards, since versions may have been dropped meanwhile.
         self.check_kept(header, read_ts)?;
-        if self.serving_term().is_err() {
+        if read_ts < self.shared.collected.load(Ordering::SeqCst) {
+            return Err(self.not_leader());
+        }
+        if !self.has_begun() {
             self.environment.follower_reads.fetch_add(1, Ordering::Relaxed);
         }
-        Ok(view)
+        Ok(found)
     }
 }
 
 impl Node {
-    async fn get_past(&self, header: &kv::Header, get: kv::Get) -> Result<kv::GetResult, Failure> {
-        let (Some(first), Some(last)) = (get.keys.iter().min(), get.keys.iter().max()) else {
-            return Ok(kv::GetResult::default());
-        };
-        let span = kv::Span { start: first.clone(), end: proto::after_prefix(last) };
-        let view = self.past_view(header, std::slice::from_ref(&span), get.read_ts).await?;
-        let versions = get.keys.iter().map(|key| version(view.as_ref(), key, Timestamp(get.read_ts)));
-        let versions = versions.collect::<storage::Result<Vec<_>>>().map_err(|error| read_failure(&error))?;
-        Ok(kv::GetResult { versions, deletions: Vec::new() })
-    }
-
-    async fn scan_past(&self, header: &kv::Header, scan: kv::Scan) -> Result<kv::ScanResult, Failure> {
-        let span = scan.span.clone().unwrap_or_default();
-        let view = self.past_view(header, std::slice::from_ref(&span), scan.read_ts).await?;
-        let direction = if scan.reverse { Direction::Reverse } else { Direction::Forward };
-        let mut rows = Rows::bounded(scan.max_rows, scan.max_bytes as usize);
-        let cursor = view.cursor(Cf::Data, &inner_span(&span));
-        let cursor = cursor.and_then(|cursor| VersionCursor::over(cursor, Timestamp(scan.read_ts), direction));
-        let rest = cursor.and_then(|mut cursor| rows.fill(&mut cursor, &span, direction, Vec::new()));
-        Ok(kv::ScanResult { rest: rest.map_err(|error| read_failure(&error))?, rows: rows.rows })
-    }
-
     /// What a reader at a closed timestamp sees of spans: versions alone.
     pub(crate) async fn past_view(
         &self,
@@ -86,23 +100,45 @@ impl Node {
         spans: &[kv::Span],
         read_ts: u64,
     ) -> Result<Box<dyn Snapshot>, Failure> {
-        if header.past_index != kv::STANDBY_INDEX {
-            let replica = self.replica(header.shard).ok_or(Failure::UnknownShard(kv::Done {}))?;
-            return replica.past_view(header, spans, read_ts).await;
+        if header.past_index == kv::STANDBY_INDEX {
+            return self.standby_view(header, read_ts);
         }
+        let replica = self.replica(header.shard).ok_or(Failure::UnknownShard(kv::Done {}))?;
+        replica.at_closed(header, spans, read_ts, || replica.engine().snapshot()).await
+    }
+
+    fn standby_view(&self, header: &kv::Header, read_ts: u64) -> Result<Box<dyn Snapshot>, Failure> {
         let view = self.inner.environment.standbys.view(header, read_ts)?;
         self.inner.environment.follower_reads.fetch_add(1, Ordering::Relaxed);
         Ok(view)
     }
 
-    /// Answers a read at a closed timestamp.
-    pub(crate) async fn read_past(&self, header: &kv::Header, body: request::Body) -> Result<response::Body, Failure> {
-        match body {
-            request::Body::Get(get) => self.get_past(header, get).await.map(response::Body::Get),
-            request::Body::Scan(scan) => self.scan_past(header, scan).await.map(response::Body::Scan),
-            _ => Err(Failure::UnknownShard(kv::Done {})),
-        }
+    /// Answers a read from the checkpoint of a shared volume, which has no replica and so no caches.
+    pub(crate) fn read_standby(&self, header: &kv::Header, body: request::Body) -> Result<response::Body, Failure> {
+        let answer = match body {
+            request::Body::Get(get) => {
+                let view = self.standby_view(header, get.read_ts)?;
+                let versions = get.keys.iter().map(|key| version(view.as_ref(), key, Timestamp(get.read_ts)));
+                let versions = versions.collect::<storage::Result<Vec<_>>>();
+                versions.map(|versions| response::Body::Get(kv::GetResult { versions, deletions: Vec::new() }))
+            }
+            request::Body::Scan(scan) => {
+                let view = self.standby_view(header, scan.read_ts)?;
+                let (span, direction) = (scan.span.unwrap_or_default(), Direction::of(scan.reverse));
+                let mut rows = Rows::bounded(scan.max_rows, scan.max_bytes as usize);
+                let cursor = view.cursor(Cf::Data, &inner_span(&span));
+                let cursor = cursor.and_then(|cursor| VersionCursor::over(cursor, Timestamp(scan.read_ts), direction));
+                let rest = cursor.and_then(|mut cursor| rows.fill(&mut cursor, &span, direction, Vec::new()));
+                rest.map(|rest| response::Body::Scan(kv::ScanResult { rest, rows: rows.rows }))
+            }
+            _ => return Err(Failure::UnknownShard(kv::Done {})),
+        };
+        answer.map_err(|error| read_failure(&error))
     }
+}
+
+fn hull_of_keys(keys: &[Bytes]) -> Option<kv::Span> {
+    Some(kv::Span { start: keys.iter().min()?.clone(), end: proto::after_prefix(keys.iter().max()?) })
 }
 
 fn version(view: &dyn Snapshot, key: &Bytes, ts: Timestamp) -> storage::Result<kv::Version> {

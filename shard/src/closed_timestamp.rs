@@ -8,7 +8,7 @@
 //!
 //! # Invariants
 //! * A closed timestamp holds for the range as it was, which its epoch names: of one that was split since nothing is read.
-//! * A view is taken of a state that is not being replaced or removed, and does not change afterwards.
+//! * Only a state is read that is not being replaced or removed. A view of it does not change afterwards.
 //!
 //! Does not: keep closed timestamps. Who wants to read asks for them, so idle shards cost nothing.
 
@@ -55,15 +55,25 @@ impl Replica {
         spans: &[kv::Span],
         index: u64,
     ) -> Result<Box<dyn Snapshot>, Failure> {
-        let generation = self.shared.generation();
-        if generation.is_none() || self.group.applied() < index {
+        if self.group.applied() < index {
             return Err(self.not_leader());
         }
+        self.read_in_range(header, spans, || self.engine().snapshot())
+    }
+
+    /// Reads the state, and fails unless it held the range that the request was made for all the while.
+    pub(crate) fn read_in_range<T>(
+        &self,
+        header: &kv::Header,
+        spans: &[kv::Span],
+        read: impl FnOnce() -> T,
+    ) -> Result<T, Failure> {
+        let generation = self.shared.generation().ok_or_else(|| self.not_leader())?;
         self.check_inside(Epoch(header.epoch), spans)?;
-        let view = self.engine().snapshot();
-        // A split, a removal or a new state that has begun meanwhile may be in the view.
+        let found = read();
+        // A split, a removal or a new state that has begun meanwhile may be in what was read.
         self.check_inside(Epoch(header.epoch), spans)?;
-        if self.shared.generation() == generation { Ok(view) } else { Err(self.not_leader()) }
+        if self.shared.generation() == Some(generation) { Ok(found) } else { Err(self.not_leader()) }
     }
 
     fn check_inside(&self, epoch: Epoch, spans: &[kv::Span]) -> Result<(), Failure> {

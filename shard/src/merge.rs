@@ -48,10 +48,13 @@ impl Node {
         let members = match step {
             Step::BeginMerge | Step::Freeze | Step::CommitMerge => Some(replica.hold_members()?),
             Step::AbortMerge | Step::EndMerge | Step::Thaw | Step::ReadOnly | Step::ReadWrite => None,
-            Step::BeginReadLeases | Step::EndReadLeases => {
+            Step::BeginReadLeases | Step::BeginAutomaticReadLeases | Step::EndReadLeases => {
                 return Err(Failure::Internal("only a leader takes this step".to_owned()));
             }
         };
+        // Nobody has asked for automatic leases, so they give way. Declared ones refuse the step.
+        let ends_leases = matches!(step, Step::BeginMerge | Step::Freeze) && !range.read_leased;
+        let _suspended = if ends_leases { Some(replica.read_leases.suspend(&replica, at).await?) } else { None };
         let leads = if step == Step::CommitMerge { Some(self.prepare_commit(&replica, &change).await?) } else { None };
         // In a task of its own, so that the members and the leads stay for as long as the outcome is open.
         let proposer = Arc::clone(&replica);

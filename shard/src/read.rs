@@ -54,6 +54,11 @@ impl Replica {
             }
         }
         pause::task("get: after the intent").await;
+        self.read_version(key, ts)
+    }
+
+    /// What the versions alone say of a key.
+    pub(crate) fn read_version(&self, key: &[u8], ts: Timestamp) -> Result<kv::Version, Failure> {
         let found = mvcc::read_at(self.engine(), key, ts).map_err(|error| read_failure(&error))?;
         Ok(found.map_or_else(kv::Version::default, |version| committed_version(version.commit_ts, version.value)))
     }
@@ -94,21 +99,34 @@ impl Replica {
         let span = scan.span.clone().unwrap_or_default();
         let at = self.check_span(header, &span)?;
         let ts = if scan.read_ts == 0 { self.fresh() } else { Timestamp(scan.read_ts) };
-        let direction = if scan.reverse { Direction::Reverse } else { Direction::Forward };
         self.await_writers(&span, ts).await?;
-        let (part, overlay) = self.first_part(&span, ts, TxnId(header.txn), direction).await?;
+        let (part, overlay) = self.first_part(&span, ts, TxnId(header.txn), Direction::of(scan.reverse)).await?;
         pause::task("scan: after the intents").await;
+        let result = self.scan_versions(&scan, ts, &part, overlay)?;
+        self.check_still(at)?;
+        Ok(result)
+    }
+
+    /// Answers a scan from the versions in the first part of its span, and the intents that lie over them.
+    pub(crate) fn scan_versions(
+        &self,
+        scan: &kv::Scan,
+        ts: Timestamp,
+        part: &kv::Span,
+        overlay: Overlay,
+    ) -> Result<kv::ScanResult, Failure> {
+        let direction = Direction::of(scan.reverse);
         let mut rows = Rows::bounded(scan.max_rows, scan.max_bytes as usize);
         let is_short = (1..=SHORT_ROWS_MAX).contains(&scan.max_rows) && scan.max_bytes == 0 && part.start < part.end;
         let rest = if is_short && !scan.reverse && overlay.is_empty() {
-            self.scan_cached(&part, ts, &mut rows)
+            self.scan_cached(part, ts, &mut rows)
         } else {
-            let cursor = self.shared.empty_spans.scan(inner_span(&part), ts, direction);
-            cursor.and_then(|mut cursor| rows.fill(&mut cursor, &part, direction, overlay))
+            let cursor = self.shared.empty_spans.scan(inner_span(part), ts, direction);
+            cursor.and_then(|mut cursor| rows.fill(&mut cursor, part, direction, overlay))
         };
         let rest = rest.map_err(|error| read_failure(&error))?;
-        self.check_still(at)?;
-        Ok(kv::ScanResult { rows: rows.rows, rest: left_of(&span, &part, rest, direction) })
+        let span = scan.span.as_ref().unwrap_or(part);
+        Ok(kv::ScanResult { rows: rows.rows, rest: left_of(span, part, rest, direction) })
     }
 
     /// A forward scan of versions through the range cache. Answers what is left of the span.

@@ -4,7 +4,7 @@
 //! * A lease is granted only while no write is under way and no intent stands.
 //! * A write or a split begins only after every lease was given back or has expired. Then the timestamp cache is raised to a
 //!   new timestamp of the oracle, which covers every snapshot that was read under them.
-//! * While a lease may be out, the range says so. A new leader of it, or of a part of it, lets such leases expire first, and it
+//! * While a lease may be out, the range says so, and of which kind. A new leader of it, or of a part of it, lets such leases expire first, and it
 //!   takes no part in a merge.
 //!
 //! A leader that splits its range or hands over the lead revokes the leases and clears the mark first, so that its successor
@@ -16,7 +16,7 @@ use futures::future::join_all;
 use parking_lot::Mutex;
 use proto::{
     NodeId, Timestamp,
-    kv::{self, READ_LEASE_TIME, change_range::Step, command},
+    kv::{self, ReadLeaseKind, change_range::Step, command},
 };
 use tokio::time::{Instant, sleep_until, timeout_at};
 
@@ -25,17 +25,28 @@ use crate::{
     serving::At,
 };
 
-/// No lease is granted for so long after a write has begun, so that a burst of writes revokes them once.
-const QUIET_TIME: Duration = Duration::from_millis(250);
-/// Once nobody has asked for a lease for so long, the range no longer says that any is out.
+/// Once no lease of a kind was granted for so long, the range no longer says that any is out.
 const UNUSED_TIME: Duration = Duration::from_secs(10);
-const _: () = assert!(UNUSED_TIME.as_millis() > READ_LEASE_TIME.as_millis());
+const _: () = assert!(UNUSED_TIME.as_millis() > ReadLeaseKind::Declared.time().as_millis());
+
+/// No lease is granted for so long after a write has begun.
+fn quiet_time(kind: ReadLeaseKind) -> Duration {
+    match kind {
+        // A burst of writes revokes them once.
+        ReadLeaseKind::Declared => Duration::from_millis(250),
+        // At most one write a second pays for a revocation.
+        ReadLeaseKind::Automatic => Duration::from_secs(1),
+    }
+}
+
+/// One value for each [`ReadLeaseKind`].
+type ByKind<T> = [Option<T>; ReadLeaseKind::ALL.len()];
 
 #[derive(Default)]
 pub(crate) struct ReadLeases {
     state: Mutex<State>,
     /// The term in which this leader has last marked the range, unless it has since proposed to clear that. Held across either proposal.
-    marked: tokio::sync::Mutex<Option<u64>>,
+    marked: tokio::sync::Mutex<ByKind<u64>>,
     /// Held by the writer that revokes for all.
     revoking: tokio::sync::Mutex<()>,
 }
@@ -45,9 +56,27 @@ struct State {
     /// When the leases expire that no write has revoked yet. `None` stands for the unknown holders of an earlier leader.
     expiries: BTreeMap<Option<NodeId>, Instant>,
     writers: usize,
-    /// When a lease was last wanted, and when the last write began since the first was.
-    wanted: Option<Instant>,
+    /// When the range's mark was last needed.
+    needed: ByKind<Instant>,
+    /// When the last write began.
     written: Option<Instant>,
+}
+
+impl State {
+    fn is_quiet(&self, replica: &Replica, kind: ReadLeaseKind) -> bool {
+        // In the order in which a write passes through them.
+        self.writers == 0
+            && self.written.is_none_or(|written| written.elapsed() >= quiet_time(kind))
+            && !replica.shared.latches.blocks_span(&kv::Span::default(), Timestamp::MAX)
+            && replica.shared.intents.is_empty()
+    }
+
+    fn enter(&mut self, holder: Option<NodeId>, kind: ReadLeaseKind) {
+        let now = Instant::now();
+        let expiry = self.expiries.entry(holder).or_insert(now);
+        *expiry = (*expiry).max(now + kind.time());
+        self.needed[kind as usize] = Some(now);
+    }
 }
 
 /// Keeps leases from being granted. Once a write is proposed, its latches do that too.
@@ -62,53 +91,52 @@ impl Drop for WriteGuard<'_> {
 /// Keeps leases from being granted, and the range from being marked again.
 pub(crate) struct SuspensionGuard<'l> {
     _writing: WriteGuard<'l>,
-    _marked: tokio::sync::MutexGuard<'l, Option<u64>>,
+    _marked: tokio::sync::MutexGuard<'l, ByKind<u64>>,
 }
 
 impl ReadLeases {
-    /// For a new leader of a range that is marked.
-    pub(crate) fn inherit(&self) {
-        let (mut state, now) = (self.state.lock(), Instant::now());
-        state.expiries.insert(None, now + READ_LEASE_TIME);
-        state.wanted = Some(now);
+    /// Makes a new leader wait for the leases that its range says may be out.
+    pub(crate) fn inherit(&self, range: &kv::Range) {
+        for kind in ReadLeaseKind::ALL.into_iter().filter(|kind| range.is_read_leased(*kind)) {
+            self.state.lock().enter(None, kind);
+        }
     }
 
+    /// Answers zeros unless the shard is quiet.
     pub(crate) async fn grant(
         &self,
         replica: &Replica,
         header: &kv::Header,
         holder: NodeId,
+        kind: ReadLeaseKind,
     ) -> Result<kv::HighWater, Failure> {
         let at = replica.check(header, std::iter::empty())?;
-        let mut marked = self.marked.lock().await;
-        self.state.lock().wanted = Some(Instant::now());
-        if *marked != Some(at.term) {
-            propose(replica, at, Step::BeginReadLeases).await?;
-            *marked = Some(at.term);
-        }
-        let is_granted = self.enter_holder(replica, holder);
-        drop(marked);
-        if !is_granted {
+        // A shard that is being written is not marked, or its next leader would wait for nothing.
+        if !self.state.lock().is_quiet(replica, kind) {
             return Ok(kv::HighWater::default());
         }
+        let mut marked = self.marked.lock().await;
+        if marked[kind as usize] != Some(at.term) {
+            self.state.lock().needed[kind as usize] = Some(Instant::now());
+            let step = match kind {
+                ReadLeaseKind::Declared => Step::BeginReadLeases,
+                ReadLeaseKind::Automatic => Step::BeginAutomaticReadLeases,
+            };
+            propose(replica, at, step).await?;
+            marked[kind as usize] = Some(at.term);
+        }
+        {
+            let mut state = self.state.lock();
+            if !state.is_quiet(replica, kind) {
+                return Ok(kv::HighWater::default());
+            }
+            state.enter(Some(holder), kind);
+        }
+        drop(marked);
         let index = replica.group.applied();
         let ts = replica.high_water(at, Timestamp::ZERO).await?;
         replica.group.flush_appends();
         Ok(kv::HighWater { ts: ts.0, index })
-    }
-
-    fn enter_holder(&self, replica: &Replica, holder: NodeId) -> bool {
-        let (mut state, now) = (self.state.lock(), Instant::now());
-        // In the order in which a write passes through them.
-        let is_quiet = state.writers == 0
-            && state.written.is_none_or(|written| now >= written + QUIET_TIME)
-            && !replica.shared.latches.blocks_span(&kv::Span::default(), Timestamp::MAX)
-            && replica.shared.intents.is_empty();
-        if is_quiet {
-            state.expiries.insert(Some(holder), now + READ_LEASE_TIME);
-            state.wanted = Some(now);
-        }
-        is_quiet
     }
 
     /// Returns once no lease is valid. The write must pick its timestamp afterwards.
@@ -116,7 +144,7 @@ impl ReadLeases {
         let (guard, is_leased) = {
             let mut state = self.state.lock();
             state.writers += 1;
-            state.written = state.wanted.map(|_| Instant::now());
+            state.written = Some(Instant::now());
             (WriteGuard(self), !state.expiries.is_empty())
         };
         if is_leased {
@@ -130,8 +158,8 @@ impl ReadLeases {
     pub(crate) async fn suspend(&self, replica: &Replica, at: At) -> Result<SuspensionGuard<'_>, Failure> {
         let writing = self.exclude(replica, at).await?;
         let mut marked = self.marked.lock().await;
-        if replica.shared.range.read().read_leased {
-            *marked = None;
+        if replica.shared.range.read().has_read_leases() {
+            *marked = ByKind::default();
             // In the term whose leases were revoked, or not at all.
             propose(replica, at, Step::EndReadLeases).await?;
         }
@@ -155,15 +183,17 @@ impl ReadLeases {
         Ok(())
     }
 
-    /// Clears the range's mark if leases are no longer asked for.
+    /// Clears the range's marks if a kind of lease is no longer granted. Holders of the other kind then ask again.
     pub(crate) async fn end_if_unused(&self, replica: &Replica) -> Result<(), Failure> {
-        let is_marked = replica.shared.range.read().read_leased;
-        let (true, Ok(at), Ok(mut marked)) = (is_marked, replica.here(), self.marked.try_lock()) else { return Ok(()) };
-        if self.state.lock().wanted.is_some_and(|wanted| wanted.elapsed() < UNUSED_TIME) {
-            return Ok(());
+        let needed = self.state.lock().needed;
+        let is_unused = |kind: ReadLeaseKind| {
+            replica.shared.range.read().is_read_leased(kind)
+                && needed[kind as usize].is_none_or(|needed| needed.elapsed() >= UNUSED_TIME)
+        };
+        match replica.here() {
+            Ok(at) if ReadLeaseKind::ALL.into_iter().any(is_unused) => self.suspend(replica, at).await.map(drop),
+            _ => Ok(()),
         }
-        *marked = None;
-        propose(replica, at, Step::EndReadLeases).await
     }
 }
 

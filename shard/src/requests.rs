@@ -3,9 +3,9 @@
 use std::{future::Future, pin::Pin, sync::Arc};
 
 use proto::{
-    Timestamp, TxnId,
+    NodeId, Timestamp, TxnId,
     kv::ask_sessions::Wish,
-    kv::{self, command, request::Body, response},
+    kv::{self, ReadLeaseKind, command, request::Body, response},
 };
 
 use crate::{
@@ -51,7 +51,7 @@ impl Node {
             Body::Hear(_) => return Ok(done()),
             Body::FindUnchanged(find) => return Ok(self.unchanged(&find)),
             Body::AskSessions(kv::AskSessions { wish: Some(Wish::Waits(_)) }) => return Ok(self.shown_waits()),
-            _ if header.past_index == kv::STANDBY_INDEX => return pin(self.read_past(&header, body)).await,
+            _ if header.past_index == kv::STANDBY_INDEX => return self.read_standby(&header, body),
             _ => {}
         }
         let environment = &self.inner.environment;
@@ -69,19 +69,16 @@ impl Node {
         replica.check_collected(&header, &body)?;
         tokio::select! {
             biased;
-            outcome = self.at_replica(Arc::clone(&replica), header, body) => outcome,
+            outcome = Self::at_replica(Arc::clone(&replica), header, body) => outcome,
             () = replica.group.stalled() => Err(Failure::Ambiguous("too few replicas take the leader's entries".to_owned())),
         }
     }
 
-    async fn at_replica(
-        &self,
-        replica: Arc<Replica>,
-        header: kv::Header,
-        body: Body,
-    ) -> Result<response::Body, Failure> {
+    async fn at_replica(replica: Arc<Replica>, header: kv::Header, body: Body) -> Result<response::Body, Failure> {
         match body {
-            Body::Get(_) | Body::Scan(_) if header.past_index > 0 => pin(self.read_past(&header, body)).await,
+            Body::Get(_) | Body::Scan(_) | Body::ScanSpans(_) if header.past_index > 0 => {
+                pin(replica.read_closed(&header, body)).await
+            }
             Body::Get(get) if get.deleted_since > 0 => {
                 pin(replica.deletions(&header, get)).await.map(response::Body::Get)
             }
@@ -117,9 +114,10 @@ impl Node {
                 pin(handover::transfer(replica, transfer.to, false)).await.map(|()| done())
             }
             Body::FindHighWater(_) => pin(replica.find_high_water(&header)).await.map(response::Body::HighWater),
-            Body::AcquireReadLease(holder) => pin(replica.read_leases.grant(&replica, &header, proto::NodeId(holder)))
-                .await
-                .map(response::Body::HighWater),
+            Body::AcquireReadLease(holder) => pin(grant(&replica, &header, holder, ReadLeaseKind::Declared)).await,
+            Body::AcquireAutomaticReadLease(holder) => {
+                pin(grant(&replica, &header, holder, ReadLeaseKind::Automatic)).await
+            }
             Body::Close(close) => pin(replica.close(&header, &close)).await.map(response::Body::Closed),
             Body::Checksum(checksum) => {
                 pin(checksum::part(&replica, &header, checksum)).await.map(response::Body::Checksum)
@@ -178,6 +176,15 @@ impl Node {
 /// A future is as large as the largest one that it awaits, and is copied several times on its way. So all but a point read are boxed.
 fn pin<F: Future>(work: F) -> Pin<Box<F>> {
     Box::pin(work)
+}
+
+async fn grant(
+    replica: &Replica,
+    header: &kv::Header,
+    holder: u64,
+    kind: ReadLeaseKind,
+) -> Result<response::Body, Failure> {
+    replica.read_leases.grant(replica, header, NodeId(holder), kind).await.map(response::Body::HighWater)
 }
 
 async fn delete_range(

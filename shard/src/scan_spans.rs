@@ -17,23 +17,37 @@ impl Replica {
         header: &kv::Header,
         request: kv::ScanSpans,
     ) -> Result<kv::ScanSpansResult, Failure> {
-        if request.max_rows.len() != request.spans.len() {
-            return Err(Failure::Internal("a ScanSpans request needs one row limit for each span".to_owned()));
-        }
         let Some(hull) = hull(&request.spans) else { return Ok(kv::ScanSpansResult::default()) };
         let at = self.check_span(header, &hull)?;
         let ts = if request.read_ts == 0 { self.fresh() } else { Timestamp(request.read_ts) };
-        let direction = if request.reverse { Direction::Reverse } else { Direction::Forward };
 
         // The cursor must be younger than every look at the intents, or it would miss those resolved in between.
         self.shared.latches.raise_timestamp_cache(ts);
         let is_quiet = !self.shared.latches.blocks_span(&hull, ts) && self.shared.intents.is_empty();
-        let mut prepared = match is_quiet {
+        let prepared = match is_quiet {
             true => None,
-            false => Some(self.first_parts(&request.spans, ts, TxnId(header.txn), direction).await?.into_iter()),
+            false => {
+                Some(self.first_parts(&request.spans, ts, TxnId(header.txn), Direction::of(request.reverse)).await?)
+            }
         };
+        let result = self.scan_versions_of_spans(request, ts, &hull, prepared)?;
+        self.check_still(at)?;
+        Ok(result)
+    }
 
-        let mut scans = SpanScans::new(&self.shared.empty_spans, inner_span(&hull), ts, direction);
+    /// Answers from the versions. Where intents may lie over them, `prepared` has the first part of each span with these.
+    pub(crate) fn scan_versions_of_spans(
+        &self,
+        request: kv::ScanSpans,
+        ts: Timestamp,
+        hull: &kv::Span,
+        prepared: Option<Vec<(kv::Span, Overlay)>>,
+    ) -> Result<kv::ScanSpansResult, Failure> {
+        if request.max_rows.len() != request.spans.len() {
+            return Err(Failure::Internal("a ScanSpans request needs one row limit for each span".to_owned()));
+        }
+        let (direction, mut prepared) = (Direction::of(request.reverse), prepared.map(Vec::into_iter));
+        let mut scans = SpanScans::new(&self.shared.empty_spans, inner_span(hull), ts, direction);
         let (mut results, mut count, mut bytes) = (Vec::with_capacity(request.spans.len()), 0, 0);
         for (span, max_rows) in request.spans.iter().zip(request.max_rows) {
             let (part, overlay) = match prepared.as_mut().map(Iterator::next) {
@@ -54,7 +68,6 @@ impl Replica {
                 break;
             }
         }
-        self.check_still(at)?;
         Ok(kv::ScanSpansResult { results })
     }
 

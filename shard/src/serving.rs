@@ -77,9 +77,7 @@ impl Replica {
             self.take_over_locks(begun, term);
         }
         self.take_kept_locks();
-        if self.range().read_leased {
-            self.read_leases.inherit();
-        }
+        self.read_leases.inherit(&self.range());
         self.shared.latches.reset(floor);
         self.min_commits.reset(floor);
         self.serving.store(term, Ordering::Release);

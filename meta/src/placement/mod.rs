@@ -29,7 +29,7 @@ pub(crate) use lost::abandon;
 pub(crate) use mover::Jobs;
 pub use mover::{Mover, Progress};
 pub use observe::{DEAD_NODE_AFTER, DEAD_NODE_AFTER_S, SHARD_MAX_BYTES};
-pub(crate) use observe::{dead_node_after_ms, max_bytes, move_rate};
+pub(crate) use observe::{dead_node_after_ms, has_automatic_read_leases, max_bytes, move_rate};
 pub use orders::ORDERED;
 pub(crate) use orders::Orders;
 pub use plan::{Limits, emptied, plan};

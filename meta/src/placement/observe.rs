@@ -33,6 +33,8 @@ const SHARD_MOVE_KB: u64 = 64 << 10;
 pub const DEAD_NODE_AFTER: &str = "dead_node_after";
 /// Its default. Longer than a restart takes: copying everything a node has costs more than waiting for it.
 pub const DEAD_NODE_AFTER_S: u64 = 300;
+/// The cluster setting that says whether nodes take read leases by themselves.
+const AUTOMATIC_READ_LEASES: &str = "automatic_read_leases";
 /// A disk with less than this part free gets no new replicas.
 const FREE_PART_MIN: u64 = 20;
 /// Unless it has this many bytes free: that part of a large disk is room for many shards, which must not stay without replicas.
@@ -70,6 +72,12 @@ pub(crate) fn move_rate(state: &State) -> u64 {
 pub(crate) fn dead_node_after_ms(state: &State) -> u64 {
     let patience = state.settings.get(DEAD_NODE_AFTER).and_then(|seconds| seconds.trim().parse().ok());
     patience.unwrap_or(DEAD_NODE_AFTER_S).saturating_mul(1000)
+}
+
+/// Whether nodes take read leases by themselves.
+pub(crate) fn has_automatic_read_leases(state: &State) -> bool {
+    state.cluster_version() >= ClusterVersion::AUTOMATIC_READ_LEASES
+        && state.settings.get(AUTOMATIC_READ_LEASES).is_none_or(|value| value == "on")
 }
 
 impl Meta {

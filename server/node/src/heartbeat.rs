@@ -115,7 +115,9 @@ impl HeartbeatSource for NodeHeartbeat {
             self.raft.wait_for_absent_nodes(Duration::from_millis(answer.dead_node_after_ms));
         }
         refresh_unleased_leaders(&self.client);
-        kv::ReadLeases::renew(&self.client, NodeId(self.record.id));
+        // A revocation might reach the next primary of a shared volume, while this one still reads.
+        let takes_automatic = answer.automatic_read_leases && self.record.shared.is_none();
+        kv::ReadLeases::renew(&self.client, NodeId(self.record.id), takes_automatic);
         let mut heard = self.heard.lock();
         if heard.ranges != answer.ranges_version {
             heard.ranges = answer.ranges_version;
@@ -141,7 +143,10 @@ fn refresh_unleased_leaders(client: &Client) {
     for route in map.all().filter(|route| route.has_read_leases && client.read_leases().replica(route).is_none()) {
         let (client, shard) = (client.clone(), route.shard);
         // After a failure the next heartbeat asks again.
-        tokio::spawn(timeout(proto::kv::READ_LEASE_TIME, async move { client.shard_at_leader(shard).await }));
+        tokio::spawn(timeout(
+            proto::kv::ReadLeaseKind::Declared.time(),
+            async move { client.shard_at_leader(shard).await },
+        ));
     }
 }
 

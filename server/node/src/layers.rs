@@ -241,7 +241,9 @@ impl Layers {
             }
             self.node.hand_over_all(&may_lead).await;
         };
-        if tokio::time::timeout(HANDOVER_TIME_MAX, handovers).await.is_err() {
+        let (handed_over, ()) =
+            tokio::join!(tokio::time::timeout(HANDOVER_TIME_MAX, handovers), self.client.read_leases().stop());
+        if handed_over.is_err() {
             tracing::warn!("not every shard was handed over: transactions with locks there may have to be retried");
         }
     }

@@ -26,11 +26,13 @@ impl Run<'_> {
         let range = self.shared.range.read().clone();
         let (is_free, epoch) = (!range.frozen && range.merge.is_none(), range.epoch + 1);
         let changed = match (step, range.merge) {
-            (Step::BeginMerge | Step::Freeze, _) if range.read_leased => {
+            (Step::BeginMerge | Step::Freeze, _) if range.has_read_leases() => {
                 return Ok(failed(in_use(self.shared.shard, "has read leases")));
             }
-            (Step::BeginReadLeases | Step::EndReadLeases, _) if is_free => {
-                kv::Range { read_leased: step == Step::BeginReadLeases, ..range }
+            (Step::BeginReadLeases, _) if is_free => kv::Range { read_leased: true, ..range },
+            (Step::BeginAutomaticReadLeases, _) if is_free => kv::Range { automatically_read_leased: true, ..range },
+            (Step::EndReadLeases, _) if is_free => {
+                kv::Range { read_leased: false, automatically_read_leased: false, ..range }
             }
             (Step::BeginMerge, _) if !range.frozen && (is_free || range.merge == change.merge) => {
                 kv::Range { merge: change.merge, ..range }

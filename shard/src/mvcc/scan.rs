@@ -25,6 +25,12 @@ pub enum Direction {
     Reverse,
 }
 
+impl Direction {
+    pub(crate) fn of(is_reverse: bool) -> Self {
+        if is_reverse { Self::Reverse } else { Self::Forward }
+    }
+}
+
 /// A scan at a timestamp. It sees the state of its creation; a reader makes sure beforehand that nothing at or below
 /// its timestamp can appear later.
 pub struct VersionCursor {

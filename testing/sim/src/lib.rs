@@ -42,4 +42,4 @@ pub use cluster::Cluster;
 pub use machine::{COLUMNAR_BYTES, Session};
 pub use run::Workloads;
 pub use scripted::Mishap;
-pub use workload::{all::KeyValueWorkloads, regional::RegionalWorkloads};
+pub use workload::{all::KeyValueWorkloads, read_mostly::ReadMostlyWorkloads, regional::RegionalWorkloads};

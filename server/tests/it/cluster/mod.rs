@@ -10,6 +10,7 @@ mod lost_shards;
 mod messages;
 mod placing;
 mod prepared;
+mod read_leases;
 mod recovery;
 mod refusals;
 mod replica_gc;

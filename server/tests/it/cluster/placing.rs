@@ -92,6 +92,8 @@ async fn rules_place_replicas_and_leaders_or_are_refused() {
 async fn the_node_that_uses_a_shard_gets_a_replica_and_the_lead() {
     let cluster = Cluster::start(4);
     let sql = client(&cluster.nodes[0]).await;
+    // Under a lease the user would read its new replica, and need no lead.
+    value(&sql, "ALTER SYSTEM SET automatic_read_leases = off").await;
     value(&sql, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)").await;
     let of_shard = |what: &str| format!("SELECT {what} FROM sharddb.shards WHERE shard_id = sharddb_shard_of('t', 1)");
     let user: usize = value(&sql, &of_shard("10 - replicas[1] - replicas[2] - replicas[3]")).await.parse().unwrap();

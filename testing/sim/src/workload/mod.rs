@@ -5,6 +5,7 @@ pub(crate) mod append;
 pub(crate) mod bank;
 pub(crate) mod feed;
 pub(crate) mod migrations;
+pub(crate) mod read_mostly;
 pub(crate) mod regional;
 pub(crate) mod register;
 pub(crate) mod storage;

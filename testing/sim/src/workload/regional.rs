@@ -9,7 +9,7 @@ use bytes::Bytes;
 use chaos::check::{append, register};
 use kv::{Client, TxnOptions};
 use proto::{
-    kv::READ_LEASE_TIME,
+    kv::ReadLeaseKind,
     meta::{PlacementRule, PutReplication, SURVIVAL_GOAL, Setting},
 };
 use rand::RngExt;
@@ -27,7 +27,7 @@ const PAUSE_MAX_MS: u64 = 1500;
 /// How soon after the loss of a region the others must write again.
 const RESUMPTION_MAX: Duration = Duration::from_secs(10);
 /// How soon a leased shard must be written after a split or a transfer of its lead: sooner than a lease can expire.
-const HANDOVER_MAX: Duration = READ_LEASE_TIME.saturating_sub(Duration::from_millis(500));
+const HANDOVER_MAX: Duration = ReadLeaseKind::Declared.time().saturating_sub(Duration::from_millis(500));
 
 /// Clients that read under read leases and at local snapshots.
 pub struct RegionalWorkloads {
