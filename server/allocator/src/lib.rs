@@ -26,8 +26,19 @@ pub use crate::pressure::{release, set_memory_pressure, trim_thread};
 use crate::{size_class::SizeClass, thread_cache::ThreadCache};
 
 thread_local! {
-    /// An ending thread may allocate after this is gone, and then does without.
+    /// Has no destructor, so that it is reached without a question about its state.
     static CACHE: ThreadCache = const { ThreadCache::new() };
+    static CLOSER: Closer = const { Closer };
+}
+
+/// Closes the thread's cache when the thread ends. What it allocates later does without.
+struct Closer;
+
+impl Drop for Closer {
+    fn drop(&mut self) {
+        heap::report();
+        CACHE.with(ThreadCache::close);
+    }
 }
 
 /// To be named by `#[global_allocator]`.
@@ -43,17 +54,50 @@ fn taken(layout: Layout) -> isize {
     rounded(layout).size().cast_signed()
 }
 
+/// Apart from the usual case, which then needs few registers and little of the instruction cache.
+///
+/// # Safety
+/// As [`GlobalAlloc::alloc`].
+#[inline(never)]
+unsafe fn allocate_uncached(layout: Layout) -> *mut u8 {
+    heap::count_allocation(taken(layout));
+    match mapped::holds(layout) {
+        true => mapped::map(layout.size()),
+        // SAFETY: rounding leaves the size above zero.
+        false => unsafe { MiMalloc.alloc(rounded(layout)) },
+    }
+}
+
+/// Also opens the cache of a thread that has not ended.
+///
+/// # Safety
+/// As [`GlobalAlloc::dealloc`].
+#[inline(never)]
+unsafe fn free_uncached(block: *mut u8, layout: Layout) {
+    heap::count(-taken(layout));
+    // SAFETY: by the invariant, the layout tells whose the block is.
+    unsafe {
+        match mapped::holds(layout) {
+            true => mapped::unmap(block, layout.size()),
+            false => MiMalloc.dealloc(block, rounded(layout)),
+        }
+    }
+    if CACHE.with(ThreadCache::is_new) && CLOSER.try_with(|_| ()).is_ok() {
+        CACHE.with(ThreadCache::open);
+    }
+}
+
 // SAFETY: by the invariant any block of a class serves any layout of that class, and the cache hands each block out once.
 unsafe impl GlobalAlloc for Allocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        heap::count_allocation(taken(layout));
-        let cached = SizeClass::of(layout).and_then(|class| CACHE.try_with(|cache| cache.pop(class)).ok()?);
-        match cached {
-            Some(block) => block.as_ptr(),
-            None if mapped::holds(layout) => mapped::map(layout.size()),
-            // SAFETY: rounding leaves the size above zero.
-            None => unsafe { MiMalloc.alloc(rounded(layout)) },
+        if let Some(class) = SizeClass::of(layout)
+            && let Some(block) = CACHE.with(|cache| cache.pop(class))
+        {
+            heap::count_allocation(class.bytes.cast_signed());
+            return block.as_ptr();
         }
+        // SAFETY: the caller vouches for the layout.
+        unsafe { allocate_uncached(layout) }
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
@@ -66,14 +110,11 @@ unsafe impl GlobalAlloc for Allocator {
     }
 
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
-        heap::count(-taken(layout));
         // SAFETY: the caller gives up a block that was allocated for this layout.
         unsafe {
-            let keep = |class| CACHE.try_with(|cache| cache.push(class, block)) == Ok(true);
             match SizeClass::of(layout) {
-                Some(class) if keep(class) => {}
-                None if mapped::holds(layout) => mapped::unmap(block, layout.size()),
-                _ => MiMalloc.dealloc(block, rounded(layout)),
+                Some(class) if CACHE.with(|cache| cache.push(class, block)) => heap::count(-class.bytes.cast_signed()),
+                _ => free_uncached(block, layout),
             }
         }
     }
@@ -118,6 +159,8 @@ mod tests {
 
     #[test]
     fn the_block_that_was_freed_last_is_reused_first_and_zeroed_on_request() {
+        // The first block that a thread frees opens its cache.
+        drop(std::hint::black_box(Box::new(0)));
         let first = vec![1_u8; 3000];
         let address = first.as_ptr();
         drop(first);

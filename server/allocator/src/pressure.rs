@@ -26,7 +26,7 @@ pub fn release() {
 
 /// Gives up the freed blocks and the empty pages that this thread keeps.
 pub fn trim_thread() {
-    let _has_ended = CACHE.try_with(ThreadCache::clear);
+    CACHE.with(ThreadCache::clear);
     mi_collect(false);
 }
 
