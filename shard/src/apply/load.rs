@@ -138,7 +138,6 @@ impl Run<'_> {
             .flatten()
             .ok_or_else(|| Fatal::damaged("a load begins with no entry"))?;
         let key = command.entries.slice_ref(first.key);
-        // By a cursor: a point read would leave the key in the engine's cache of newest versions, which loads do not update.
         let since_begun = [Timestamp::MAX, Timestamp(command.begun_ts)].map(|ts| mvcc::version_key(&key, ts));
         let newer = self.shared.engine.cursor(Cf::Data, &Span::new(&since_begun[0][..], &since_begun[1][..]));
         let is_first_copy = !newer.and_then(|mut newer| newer.first()).map_err(fatal)?;

@@ -33,7 +33,7 @@ pub(crate) fn newest(engine: &dyn Engine, key: &[u8]) -> Result<Option<Versioned
     read_at(engine, key, Timestamp::MAX)
 }
 
-/// The newest versions of some keys, as of one moment.
+/// The newest versions of some keys.
 pub(crate) fn newest_of(engine: &dyn Engine, keys: &[Bytes]) -> Result<Vec<Option<Versioned>>> {
     let wanted: Vec<Vec<u8>> = keys.iter().map(|key| version_key(key, Timestamp::MAX)).collect();
     engine.first_versions(&wanted)?.into_iter().map(|found| found.map(versioned).transpose()).collect()

@@ -86,7 +86,7 @@ pub trait Engine: Send + Sync + 'static {
     /// One point read of a version: faster than a cursor because filters apply.
     fn first_version(&self, version_key: &[u8]) -> Result<Option<(Vec<u8>, Vec<u8>)>>;
 
-    /// The same for several keys, as of one moment.
+    /// The same for several keys, each as of a moment of its own.
     fn first_versions(&self, version_keys: &[Vec<u8>]) -> Result<Vec<Option<Entry>>>;
 
     /// The engine as it is now, all column families at one moment; it does not see later writes.
@@ -157,6 +157,27 @@ pub trait Engine: Send + Sync + 'static {
 pub struct PreparedLoad {
     pub cf: Cf,
     pub file: PathBuf,
+    /// The table's keys, one after the other, for the engine's caches.
+    keys: Vec<u8>,
+    key_lengths: Vec<usize>,
+}
+
+impl PreparedLoad {
+    /// One that has no entries yet.
+    pub fn new(cf: Cf, file: PathBuf) -> Self {
+        Self { cf, file, keys: Vec::new(), key_lengths: Vec::new() }
+    }
+
+    /// To be called for each entry that is written to the file.
+    pub fn note_key(&mut self, key: &[u8]) {
+        self.keys.extend_from_slice(key);
+        self.key_lengths.push(key.len());
+    }
+
+    /// The keys of its entries.
+    pub fn keys(&self) -> impl Iterator<Item = &[u8]> {
+        self.key_lengths.iter().scan(&self.keys[..], |rest, length| rest.split_off(..*length))
+    }
 }
 
 impl Drop for PreparedLoad {

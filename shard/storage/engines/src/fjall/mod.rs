@@ -22,7 +22,10 @@ use storage::{
 };
 
 use self::{store::Store, worker::Worker};
-use crate::{EngineOptions, VolumeEngine, corrupt, newest::Newest};
+use crate::{
+    EngineOptions, VolumeEngine, corrupt,
+    newest::{self, Newest, Tree},
+};
 
 /// Full memtables from which on a writer waits for the flush.
 const SEALED_MAX: usize = 3;
@@ -61,6 +64,17 @@ fn convert(error: lsm_tree::Error) -> Error {
     }
 }
 
+impl Tree for FjallEngine {
+    fn seek(&self, version_key: &[u8]) -> Result<Option<Entry>> {
+        self.store.view().first_version(version_key)
+    }
+
+    /// A step passes any number of the tree's own tombstones.
+    fn steps(&self) -> Option<Box<dyn Cursor>> {
+        None
+    }
+}
+
 impl Engine for FjallEngine {
     fn get(&self, cf: Cf, key: &[u8]) -> Result<Option<Vec<u8>>> {
         self.store.get(cf, key)
@@ -86,12 +100,12 @@ impl Engine for FjallEngine {
     }
 
     fn first_version(&self, version_key: &[u8]) -> Result<Option<Entry>> {
-        self.newest.first_version(version_key, |key| self.store.view().first_version(key))
+        self.newest.first_version(version_key, self)
     }
 
     fn first_versions(&self, version_keys: &[Vec<u8>]) -> Result<Vec<Option<Entry>>> {
-        if let [version_key] = version_keys {
-            return Ok(vec![self.first_version(version_key)?]);
+        if version_keys.len() <= newest::KEYS_MAX {
+            return version_keys.iter().map(|version_key| self.first_version(version_key)).collect();
         }
         let view = self.store.view();
         version_keys.iter().map(|key| view.first_version(key)).collect()

@@ -10,22 +10,18 @@ use storage::{Cursor, Entry};
 use super::view::RocksCursor;
 use crate::newest::is_same_key;
 
-/// Fewer keys are not worth a cursor of their own.
-const KEYS_MIN: usize = 64;
 /// Steps that each key adds to the budget, and those that it starts with.
 const STEPS_PER_KEY: usize = 16;
 const FIRST_STEPS: usize = 64;
-/// RocksDB's own tombstones that one move may pass.
-const TOMBSTONES_MAX: u64 = 64;
 
 /// As [`storage::Engine::first_versions`], in one pass. `None` if the keys are not ascending or too far apart, and after a failure,
 /// which seeks will meet again.
 pub(super) fn first_versions(db: &Arc<DB>, version_keys: &[Vec<u8>]) -> Option<Vec<Option<Entry>>> {
-    if version_keys.len() < KEYS_MIN || !version_keys.is_sorted() {
+    if !version_keys.is_sorted() {
         return None;
     }
-    let mut cursor = RocksCursor::for_steps(db, TOMBSTONES_MAX);
-    let mut more = cursor.seek(&version_keys[0]).ok()?;
+    let mut cursor = RocksCursor::for_steps(db);
+    let mut more = cursor.seek(version_keys.first()?).ok()?;
     let (mut found, mut budget) = (Vec::with_capacity(version_keys.len()), FIRST_STEPS);
     for key in version_keys {
         budget += STEPS_PER_KEY;

@@ -44,11 +44,12 @@ impl Loading {
 impl RocksEngine {
     pub(crate) fn write_new_table(&self, cf: Cf, entries: &mut dyn Source) -> Result<PreparedLoad> {
         let failed = |error| convert(error, "write a table");
-        let prepared = PreparedLoad { cf, file: self.loading.next_file() };
+        let mut prepared = PreparedLoad::new(cf, self.loading.next_file());
         let mut writer = SstFileWriter::create(self.table_options(cf));
         writer.open(&prepared.file).map_err(failed)?;
         while let Some((key, value)) = entries.next()? {
             writer.put(key, value).map_err(failed)?;
+            prepared.note_key(key);
         }
         writer.finish().map_err(failed)?;
         Ok(prepared)

@@ -40,7 +40,7 @@ use self::{
 };
 use crate::{
     EngineOptions, VolumeEngine, corrupt,
-    newest::{Newest, is_same_key},
+    newest::{self, Newest, Tree, is_same_key},
 };
 
 /// The file that names the manifest, and stands for it.
@@ -138,7 +138,7 @@ impl RocksEngine {
         self.move_in(cf, tables)
     }
 
-    /// The same where no key has a version yet.
+    /// The same, behind the back of the cache of newest versions.
     pub(crate) fn move_in(&self, cf: Cf, tables: &[&PathBuf]) -> Result<()> {
         // RocksDB flushes first where a memtable has keys among those of the tables.
         self.writes.exclusively(|| self.until_room(self.unflushed_bytes(), || self.ingest_links(cf, tables)))
@@ -264,6 +264,16 @@ pub(crate) fn convert(error: rocksdb::Error, action: &'static str) -> Error {
     }
 }
 
+impl Tree for RocksEngine {
+    fn seek(&self, version_key: &[u8]) -> Result<Option<Entry>> {
+        self.points.with(&self.db, |versions| seek_version(versions, version_key))
+    }
+
+    fn steps(&self) -> Option<Box<dyn Cursor>> {
+        Some(Box::new(RocksCursor::for_steps(&self.db)))
+    }
+}
+
 impl Engine for RocksEngine {
     fn get(&self, cf: Cf, key: &[u8]) -> Result<Option<Vec<u8>>> {
         self.db.get_cf(self.family(cf), key).map_err(|error| convert(error, "read a key"))
@@ -286,15 +296,13 @@ impl Engine for RocksEngine {
     }
 
     fn first_version(&self, version_key: &[u8]) -> Result<Option<(Vec<u8>, Vec<u8>)>> {
-        let seek = |key: &[u8]| self.points.with(&self.db, |versions| seek_version(versions, key));
-        self.newest.first_version(version_key, seek)
+        self.newest.first_version(version_key, self)
     }
 
     fn first_versions(&self, version_keys: &[Vec<u8>]) -> Result<Vec<Option<Entry>>> {
-        if let [version_key] = version_keys {
-            return Ok(vec![self.first_version(version_key)?]);
+        if version_keys.len() <= newest::KEYS_MAX {
+            return version_keys.iter().map(|version_key| self.first_version(version_key)).collect();
         }
-        // Several are as of one moment, which only an iterator knows.
         if let Some(found) = dense_reads::first_versions(&self.db, version_keys) {
             return Ok(found);
         }
@@ -368,6 +376,7 @@ impl Engine for RocksEngine {
     }
 
     fn load_prepared(&self, prepared: PreparedLoad) -> Result<()> {
+        let _writing = (prepared.cf == Cf::Data).then(|| self.newest.write_many(prepared.keys()));
         self.move_in(prepared.cf, &[&prepared.file])
     }
 

@@ -10,6 +10,9 @@ use storage::{Cf, Cursor, Result, Snapshot, Span};
 
 use super::{convert, name, stop_counting};
 
+/// RocksDB's own tombstones that one move of a cursor [for steps](RocksCursor::for_steps) may pass.
+const TOMBSTONES_MAX: u64 = 64;
+
 fn read_options(span: &Span) -> ReadOptions {
     let mut options = ReadOptions::default();
     options.set_total_order_seek(true);
@@ -90,10 +93,10 @@ impl RocksCursor {
         Self::new(db, Cf::Data, options)
     }
 
-    /// One over all versions, whose moves fail rather than pass more than so many of RocksDB's tombstones.
-    pub(crate) fn for_steps(db: &Arc<DB>, tombstones_max: u64) -> Self {
+    /// One over all versions, whose moves fail rather than pass more than a few of RocksDB's tombstones.
+    pub(crate) fn for_steps(db: &Arc<DB>) -> Self {
         let mut options = read_options(&Span::default());
-        options.set_max_skippable_internal_keys(tombstones_max);
+        options.set_max_skippable_internal_keys(TOMBSTONES_MAX);
         Self::new(db, Cf::Data, options)
     }
 

@@ -6,7 +6,7 @@ use std::{
 };
 
 use sharddb_engines::RocksEngine;
-use storage::{Batch, Cf, Engine};
+use storage::{Batch, Cf, Engine, Entry, Source};
 
 const KEYS: [&[u8]; 2] = [b"one", b"two"];
 const WRITES: u64 = 20_000;
@@ -87,4 +87,37 @@ fn point_reads_follow_range_deletions_and_flushes() {
         engine.write(&batch).expect("writes");
         assert_eq!(newest(&engine, KEYS[0]), 0);
     }
+}
+
+/// A version of each of some numbered keys.
+struct Numbered {
+    numbers: std::ops::Range<u32>,
+    ts: u64,
+    entry: Entry,
+}
+
+impl Source for Numbered {
+    fn next(&mut self) -> storage::Result<Option<(&[u8], &[u8])>> {
+        let Some(number) = self.numbers.next() else { return Ok(None) };
+        self.entry = (version_key(&number.to_be_bytes(), self.ts), self.ts.to_be_bytes().into());
+        Ok(Some((&self.entry.0, &self.entry.1)))
+    }
+
+    fn bytes(&self) -> u64 {
+        20 * self.numbers.len() as u64
+    }
+}
+
+#[test]
+fn loads_replace_what_was_asked_for_what_was_read_ahead_and_what_was_missing() {
+    let folder = tempfile::tempdir().expect("a temporary directory");
+    let engine = RocksEngine::open(folder.path(), &crate::small()).expect("opens");
+    let numbered = |numbers, ts| Numbered { numbers, ts, entry: Entry::default() };
+    let newest = |number: u32| newest(&engine, &number.to_be_bytes());
+    engine.load(Cf::Data, &mut numbered(0..100, 1)).expect("a load succeeds");
+    assert_eq!([0, 5000].map(newest), [1, 0]);
+    let prepared = engine.prepare_load(Cf::Data, &mut numbered(0..10_000, 2)).expect("a table is written");
+    assert_eq!([50, 6000].map(newest), [1, 0]);
+    engine.load_prepared(prepared.expect("so many entries make a table")).expect("a load succeeds");
+    assert_eq!([0, 1, 50, 51, 5000, 6000, 10_000].map(newest), [2, 2, 2, 2, 2, 2, 0]);
 }
