@@ -55,7 +55,7 @@ impl Meta {
         }
         let done = |_: u64| Body::Done(Empty {});
         match body {
-            call::Body::Timestamps(take) => self.take_timestamps(take).await,
+            call::Body::Timestamps(take) | call::Body::RelayTimestamps(take) => self.take_timestamps(take).await,
             call::Body::BumpCatalog(_) => self.propose(command::Body::BumpCatalog(0)).await.map(Body::CatalogVersion),
             call::Body::Ranges(read) => self.read_ranges(read).await.map(Body::Ranges),
             call::Body::PutRanges(put) => self.propose(command::Body::PutRanges(put)).await.map(done),

@@ -34,6 +34,6 @@ pub use group::{Clock, Error, GROUP, Meta};
 pub use ranges::RangeTable;
 pub use records::read_stored;
 pub use registry::HEARTBEAT_MS;
-pub use remote::{HeartbeatSource, MetaTransport, RemoteMeta, Waits};
+pub use remote::{HeartbeatSource, MetaTransport, RELAY_FAN_IN, RemoteMeta, Waits};
 pub use replicated::Replicated;
 pub use survey::{Reading, Standing, Survey};

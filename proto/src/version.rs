@@ -152,6 +152,9 @@ impl ClusterVersion {
     /// Short read leases on shards without that option, and the mark that they leave in a range.
     pub const AUTOMATIC_READ_LEASES: Self = Self(4);
 
+    /// Timestamps that one node asks for on behalf of others, and the connections that carry them.
+    pub const TIMESTAMP_RELAYS: Self = Self(4);
+
     /// CONNECTION LIMIT of a database, which an older node would neither apply nor keep.
     pub const DATABASE_CONNECTION_LIMITS: Self = Self(4);
 

@@ -35,5 +35,6 @@ pub(crate) use orders::Orders;
 pub use plan::{Limits, emptied, plan};
 pub(crate) use policy::Policy;
 pub use rule::Rule;
+pub(crate) use survival::zone_of;
 pub use survival::{Survival, region_of};
 pub use view::{Action, Group, Liveness, META, Node, Reason, Step, View, parse_locality};

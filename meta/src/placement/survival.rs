@@ -14,7 +14,16 @@ const ZONE: &str = "zone=";
 
 /// The region that a locality names.
 pub fn region_of(locality: &str) -> Option<&str> {
-    locality.split(',').find_map(|tier| tier.trim().strip_prefix(REGION)).filter(|name| !name.is_empty())
+    tier_of(locality, REGION)
+}
+
+/// The region and the zone in it.
+pub(crate) fn zone_of(locality: &str) -> [Option<&str>; 2] {
+    [REGION, ZONE].map(|key| tier_of(locality, key))
+}
+
+fn tier_of<'l>(locality: &'l str, key: &str) -> Option<&'l str> {
+    locality.split(',').find_map(|tier| tier.trim().strip_prefix(key)).filter(|name| !name.is_empty())
 }
 
 /// A kind of failure domain.

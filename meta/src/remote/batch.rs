@@ -2,14 +2,14 @@
 //!
 //! One request is under way at a time; whoever comes meanwhile shares the next one. Far from the oracle that would add up to a whole
 //! round trip, so there several are. Nobody gets a timestamp of a request that was sent before they asked: it might lie below one
-//! handed out before.
+//! handed out before. That also holds for the nodes that ask this one as their [relay](super::relay).
 
 use std::{sync::atomic::Ordering, time::Duration};
 
 use parking_lot::Mutex;
 use proto::{
     Timestamp,
-    meta::{TakeTimestamps, Timestamps, answer, call},
+    meta::{Answer, Call, NotLeader, TakeTimestamps, Timestamps, answer, call},
 };
 use telemetry::round_trips;
 use tokio::{
@@ -26,6 +26,8 @@ const FAR: Duration = Duration::from_millis(2);
 const SLOW_ANSWERS_MIN: u32 = 16;
 /// Requests under way to a far oracle.
 const FAR_REQUESTS_MAX: usize = 8;
+/// How long a relay may take: a round trip to the farthest region, and less than it takes to notice that a node is lost.
+const RELAY_PATIENCE: Duration = Duration::from_millis(500);
 
 /// Who waits for the next request.
 #[derive(Default)]
@@ -56,6 +58,8 @@ impl Queue {
 }
 
 struct Waiter {
+    /// Timestamps in a row, of which it hears the first.
+    count: u64,
     above: Timestamp,
     deadline: Instant,
     answer: oneshot::Sender<kv::Result<Timestamp>>,
@@ -69,17 +73,39 @@ impl RemoteMeta {
 
     /// A timestamp above every one handed out before, and above `above` as far as the oracle's window reaches.
     pub(super) async fn timestamp_above(&self, above: Timestamp) -> kv::Result<Timestamp> {
-        if let Some(timestamp) = self.local_timestamps(1, above) {
+        self.batched_timestamps(1, above).await
+    }
+
+    /// Answers a node that asks this one as its relay.
+    pub async fn relay_timestamps(&self, take: TakeTimestamps) -> Answer {
+        let count = take.count.clamp(1, COUNT_MAX);
+        let body = match self.batched_timestamps(count, Timestamp(take.above)).await {
+            Ok(first) => {
+                // Read after the timestamps were taken, so that it is not older.
+                let catalog_version = self.newest_catalog_version().0;
+                answer::Body::Timestamps(Timestamps { first: first.0, count, catalog_version })
+            }
+            // The node then asks the oracle itself, and hears why.
+            Err(_) => answer::Body::NotLeader(NotLeader { leader: 0 }),
+        };
+        Answer { body: Some(body), round_trips: 0 }
+    }
+
+    /// The first of `count` timestamps in a row, from the next request.
+    async fn batched_timestamps(&self, count: u64, above: Timestamp) -> kv::Result<Timestamp> {
+        if let Some(timestamp) = self.local_timestamps(count, above) {
             return Ok(timestamp);
         }
         let (answer, answered) = oneshot::channel();
-        let waiter = Waiter { above, deadline: Instant::now() + CALL_DEADLINE, answer };
+        let waiter = Waiter { count, above, deadline: Instant::now() + CALL_DEADLINE, answer };
         let idle = {
             let mut queue = self.inner.batch.queue.lock();
             queue.waiting.push(waiter);
             queue.add_sender()
         };
-        if idle {
+        if idle && self.has_relays() {
+            self.inner.transport.spawn_promptly(Box::pin(self.clone().drive()));
+        } else if idle {
             tokio::spawn(self.clone().drive());
         }
         let gone = || kv::Error::Unavailable { reason: "the process stops".to_owned() };
@@ -152,21 +178,50 @@ impl RemoteMeta {
     }
 
     async fn request(&self, batch: &[Waiter], tries: u32) -> Result<Timestamps, Missed> {
-        let count = (batch.len() as u64).min(COUNT_MAX);
-        let above = batch.iter().map(|waiter| waiter.above.0).max().unwrap_or(0);
-        match self.attempt(&call::Body::Timestamps(TakeTimestamps { count, above }), tries).await? {
-            answer::Body::Timestamps(taken) if (1..=count).contains(&taken.count) => Ok(taken),
+        let count = batch.iter().map(|waiter| waiter.count).sum::<u64>().min(COUNT_MAX);
+        let take = TakeTimestamps { count, above: batch.iter().map(|waiter| waiter.above.0).max().unwrap_or(0) };
+        if let Some(taken) = self.ask_relay(take).await {
+            return Ok(taken);
+        }
+        match self.attempt(&call::Body::Timestamps(take), tries).await? {
+            answer::Body::Timestamps(taken) if taken.count == count => Ok(taken),
             _ => Err(Missed::Failed(super::calls::unexpected())),
         }
     }
 
+    /// `None` if this node has to ask the oracle.
+    async fn ask_relay(&self, take: TakeTimestamps) -> Option<Timestamps> {
+        let relay = self.inner.relays.next().filter(|_| self.has_relays())?;
+        // Its relay would only ask it back.
+        if self.local().is_some_and(|meta| meta.leads()) {
+            return None;
+        }
+        let call = Call { body: Some(call::Body::RelayTimestamps(take)), clock_ms: 0 };
+        match self.inner.transport.call_promptly(relay, call, RELAY_PATIENCE).await.map(|answer| answer.body) {
+            Ok(Some(answer::Body::Timestamps(taken))) if taken.count == take.count => Some(taken),
+            answer => {
+                tracing::debug!(relay, ?answer, "timestamps come from the oracle itself for a while");
+                self.inner.relays.note_failure();
+                None
+            }
+        }
+    }
+
+    /// Serves the waiters in turn, as far as the timestamps suffice.
     fn hand_out(&self, batch: &mut Vec<Waiter>, taken: Timestamps) {
+        let (mut next, end) = (taken.first, taken.first + taken.count);
         self.inner.catalog_version.fetch_max(taken.catalog_version, Ordering::SeqCst);
-        self.inner.latest.fetch_max(taken.first + taken.count - 1, Ordering::SeqCst);
-        let served = batch.len().min(taken.count as usize);
-        for (waiter, timestamp) in batch.drain(..served).zip(taken.first..) {
+        self.inner.latest.fetch_max(end - 1, Ordering::SeqCst);
+        let ends = batch.iter().scan(next, |sum, waiter| {
+            *sum += waiter.count;
+            Some(*sum)
+        });
+        let served = ends.take_while(|sum| *sum <= end).count();
+        assert!(served > 0, "a request has room for its first waiter");
+        for waiter in batch.drain(..served) {
             // Whoever has given up meanwhile leaves a gap.
-            let _gone = waiter.answer.send(Ok(Timestamp(timestamp)));
+            let _gone = waiter.answer.send(Ok(Timestamp(next)));
+            next += waiter.count;
         }
     }
 }

@@ -9,6 +9,7 @@ mod batch;
 mod calls;
 mod client;
 mod lease;
+mod relay;
 mod reports;
 
 use std::{
@@ -26,8 +27,10 @@ use lease::HeldLease;
 use parking_lot::{Mutex, RwLock};
 use proto::{
     CatalogVersion, ClusterVersion, Timestamp,
-    meta::{Answer, Call, answer, call},
+    meta::{Answer, Call, Node, answer, call},
 };
+pub use relay::RELAY_FAN_IN;
+use relay::Relays;
 pub use reports::{HeartbeatSource, Waits};
 use sql_error::SqlState;
 use telemetry::round_trips;
@@ -51,6 +54,16 @@ pub trait MetaTransport: Send + Sync + 'static {
     /// Brings the answer, or why there is none within `patience`: the call may then have been carried out or not. Dropping
     /// the future gives up waiting.
     fn call(&self, node: u64, call: Call, patience: Duration) -> BoxFuture<'_, Result<Answer, String>>;
+
+    /// The same for a call that many nodes may wait for. It must not queue behind statements or other messages, at either end.
+    fn call_promptly(&self, node: u64, call: Call, patience: Duration) -> BoxFuture<'_, Result<Answer, String>> {
+        self.call(node, call, patience)
+    }
+
+    /// Runs a task that makes such calls.
+    fn spawn_promptly(&self, task: BoxFuture<'static, ()>) {
+        tokio::spawn(task);
+    }
 
     /// The other nodes of the cluster, members of the meta group or not.
     fn peers(&self) -> Vec<u64>;
@@ -79,6 +92,7 @@ struct Inner {
     /// The cluster version that this node has adopted.
     cluster_version: AtomicU32,
     batch: Batch,
+    relays: Relays,
     /// Only for a running node.
     lease: OnceLock<HeldLease>,
     /// The range map as read last. Never locked across a call: a scan that reads ahead may begin one and then not be polled for as
@@ -115,6 +129,7 @@ impl RemoteMeta {
             catalog_version,
             cluster_version,
             batch,
+            relays: Relays::default(),
             lease: OnceLock::new(),
             ranges,
         };
@@ -137,6 +152,15 @@ impl RemoteMeta {
         if !members.is_empty() {
             *self.inner.members.write() = members;
         }
+    }
+
+    /// Notes the cluster's nodes, among which this one may have a relay for timestamps.
+    pub fn note_nodes(&self, records: &[Node]) {
+        self.inner.relays.learn(self.inner.node, records);
+    }
+
+    fn has_relays(&self) -> bool {
+        self.cluster_version() >= ClusterVersion::TIMESTAMP_RELAYS && self.inner.relays.are_used()
     }
 
     /// The newest timestamp that is known to be handed out, by whomever: every later one is above it.
@@ -251,7 +275,13 @@ impl RemoteMeta {
                 Some(local) => Ok(local.call(call).await),
                 None => {
                     let wait = round_trips::Wait::begin();
-                    let answer = self.inner.transport.call(target, call, patience).await;
+                    let transport = &self.inner.transport;
+                    let answer = match call.body {
+                        Some(call::Body::Timestamps(_)) if self.has_relays() => {
+                            transport.call_promptly(target, call, patience).await
+                        }
+                        _ => transport.call(target, call, patience).await,
+                    };
                     wait.end(1 + answer.as_ref().map_or(0, |answer| answer.round_trips), "meta call");
                     answer
                 }

@@ -24,7 +24,7 @@ use proto::{
 };
 use raft::TransportError;
 use tokio::{net::TcpStream, sync::SetOnce};
-use tokio_util::sync::CancellationToken;
+use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 use tonic::{Request, Response, Status, Streaming, body::Body, codegen::Service as _};
 
 use crate::{
@@ -73,10 +73,19 @@ pub(crate) async fn serve(
 }
 
 async fn talk(session: &Arc<Session>, mut tcp: TcpStream) -> Result<(), String> {
-    let process = &session.shared().nodes.process;
-    tcp.set_nodelay(true).map_err(|error| error.to_string())?;
-    let lane = Lane::detect(&mut tcp).await.map_err(|error| error.to_string())?;
+    let failed = |error: std::io::Error| error.to_string();
+    tcp.set_nodelay(true).map_err(failed)?;
+    let lane = Lane::detect(&mut tcp).await.map_err(failed)?;
     let lane = *session.lane.get_or_init(|| lane);
+    let Some(runtime) = lane.runtime() else { return serve_http(session, tcp, lane).await };
+    // The socket moves too, or these threads would still have to see that it is readable.
+    let (session, tcp) = (Arc::clone(session), tcp.into_std().map_err(failed)?);
+    let serving = async move { serve_http(&session, TcpStream::from_std(tcp).map_err(failed)?, lane).await };
+    AbortOnDropHandle::new(runtime.spawn(serving)).await.map_err(|error| error.to_string())?
+}
+
+async fn serve_http(session: &Arc<Session>, tcp: TcpStream, lane: Lane) -> Result<(), String> {
+    let process = &session.shared().nodes.process;
     let socket = process.security.accept(tcp).await.map_err(|error| error.to_string())?;
     let mut builder = Builder::new(RepollingExecutor);
     builder

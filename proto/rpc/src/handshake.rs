@@ -4,7 +4,7 @@
 //! connections are closed; an earlier one is refused, and so is a second process that claims the same incarnation while the
 //! first is connected (a copied data directory, say).
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use ahash::AHashMap;
 use parking_lot::Mutex;
@@ -132,13 +132,14 @@ struct Seen {
     process: u64,
     /// What ends the connections, oldest first.
     connections: Vec<CancellationToken>,
-    /// What ends the bulk connection. That one outlives a silent peer, so it does not count as a sign of life.
-    bulk: Option<CancellationToken>,
+    /// What ends the side connections. Those outlive a silent peer, so they do not count as a sign of life.
+    sides: BTreeMap<Lane, CancellationToken>,
 }
 
 impl Seen {
     fn disconnect(&mut self) {
-        self.connections.drain(..).chain(self.bulk.take()).for_each(|connection| connection.cancel());
+        let sides = std::mem::take(&mut self.sides).into_values();
+        self.connections.drain(..).chain(sides).for_each(|connection| connection.cancel());
     }
 }
 
@@ -178,8 +179,8 @@ impl Roster {
             (seen.incarnation, seen.process) = (hello.incarnation, hello.process);
         }
         let welcome = Welcome { incarnation: own.incarnation, version };
-        if caller.lane == Lane::Bulk {
-            seen.bulk.replace(closing.clone()).into_iter().for_each(|before| before.cancel());
+        if caller.lane != Lane::Main {
+            seen.sides.insert(caller.lane, closing.clone()).into_iter().for_each(|before| before.cancel());
             return Ok(welcome);
         }
         if seen.connections.len() == CONNECTIONS_PER_NODE_MAX {

@@ -207,7 +207,7 @@ impl Nodes {
         let peers = self.book.peers.load();
         let peer = peers.get(&node.0);
         let peer = peer.ok_or_else(|| CallError::Unreachable(format!("{node} is not known here")))?;
-        let link = if lane == Lane::Bulk { peer.bulk_link(&self.process) } else { peer.link(&self.process) };
+        let link = if lane == Lane::Main { peer.link(&self.process) } else { peer.side_link(&self.process, lane) };
         link.map_err(CallError::Unreachable)
     }
 
@@ -259,6 +259,17 @@ impl Nodes {
         }
     }
 
+    async fn call_meta(&self, node: NodeId, lane: Lane, call: Call, patience: Duration) -> Result<Answer, String> {
+        let mut envelope = Envelope { id: UNNUMBERED, deadline_ms: millis(patience), body: Some(Body::MetaCall(call)) };
+        let length = envelope.encoded_len();
+        let link = self.link_on(node, lane).map_err(|error| error.to_string())?;
+        match link.call(&mut envelope, length, patience).await {
+            Ok(Body::MetaAnswer(answer)) => Ok(answer),
+            Ok(_) => Err("an answer of the wrong kind".to_owned()),
+            Err(error) => Err(error.to_string()),
+        }
+    }
+
     /// How long a request may take; zero for a task, and for one that waits for a lock as long as it takes.
     fn deadline(&self, request: &kv::Request) -> Duration {
         let timing = &self.process.timing;
@@ -305,17 +316,15 @@ impl FragmentTransport for Nodes {
 
 impl MetaTransport for Nodes {
     fn call(&self, node: u64, call: Call, patience: Duration) -> BoxFuture<'_, Result<Answer, String>> {
-        Box::pin(async move {
-            let body = Some(Body::MetaCall(call));
-            let mut envelope = Envelope { id: UNNUMBERED, deadline_ms: millis(patience), body };
-            let length = envelope.encoded_len();
-            let link = self.link(NodeId(node)).map_err(|error| error.to_string())?;
-            match link.call(&mut envelope, length, patience).await {
-                Ok(Body::MetaAnswer(answer)) => Ok(answer),
-                Ok(_) => Err("an answer of the wrong kind".to_owned()),
-                Err(error) => Err(error.to_string()),
-            }
-        })
+        Box::pin(self.call_meta(NodeId(node), Lane::Main, call, patience))
+    }
+
+    fn call_promptly(&self, node: u64, call: Call, patience: Duration) -> BoxFuture<'_, Result<Answer, String>> {
+        Box::pin(self.call_meta(NodeId(node), Lane::Timestamps, call, patience))
+    }
+
+    fn spawn_promptly(&self, task: BoxFuture<'static, ()>) {
+        Lane::Timestamps.runtime().unwrap_or_else(Handle::current).spawn(task);
     }
 
     fn peers(&self) -> Vec<u64> {

@@ -4,7 +4,7 @@
 //! lost, the breaker opens: requests are refused at once, so that they find another way, while the task goes on to try: at
 //! once after a loss, then with pauses that grow and vary. The attempt that succeeds closes the breaker.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use arc_swap::ArcSwapOption;
 use futures::StreamExt;
@@ -52,13 +52,13 @@ struct State {
     started: bool,
     /// Why the breaker is open.
     down: Option<String>,
-    /// The bulk connection beside a main one, once it is needed.
-    bulk: Option<Arc<Peer>>,
+    /// The side connections of a main one, once they are needed.
+    sides: BTreeMap<Lane, Arc<Peer>>,
 }
 
 impl Peer {
     pub(crate) fn new(node: NodeId, address: String, lane: Lane) -> Self {
-        let state = Mutex::new(State { address, started: false, down: None, bulk: None });
+        let state = Mutex::new(State { address, started: false, down: None, sides: BTreeMap::new() });
         Self {
             node,
             lane,
@@ -81,24 +81,25 @@ impl Peer {
         if !std::mem::replace(&mut state.started, true) {
             let link = Link::new();
             self.link.store(Some(Arc::clone(&link)));
-            let runtime = process.runtime.clone().unwrap_or_else(Handle::current);
+            let runtime = self.lane.runtime().or_else(|| process.runtime.clone()).unwrap_or_else(Handle::current);
             runtime.spawn(Arc::clone(self).run(Arc::clone(process), link));
         }
         // It has just been made, or the breaker has just closed.
         self.link.load_full().ok_or_else(|| format!("{} is being connected to", self.node))
     }
 
-    /// The link of the bulk connection, while the main one has no trouble.
-    pub(crate) fn bulk_link(self: &Arc<Self>, process: &Arc<Process>) -> Result<Arc<Link>, String> {
+    /// The link of a side connection, while the main one has no trouble.
+    pub(crate) fn side_link(self: &Arc<Self>, process: &Arc<Process>, lane: Lane) -> Result<Arc<Link>, String> {
         self.link(process)?;
         let mut state = self.state.lock();
         if let Some(reason) = &state.down {
             return Err(reason.clone());
         }
-        let address = state.address.clone();
-        let bulk = Arc::clone(state.bulk.get_or_insert_with(|| Arc::new(Self::new(self.node, address, Lane::Bulk))));
+        let State { address, sides, .. } = &mut *state;
+        let side =
+            Arc::clone(sides.entry(lane).or_insert_with(|| Arc::new(Self::new(self.node, address.clone(), lane))));
         drop(state);
-        bulk.link(process)
+        side.link(process)
     }
 
     /// Whether it is connected, and if not, why.
@@ -125,7 +126,7 @@ impl Peer {
         let removed = self.removed.clone();
         let reason = match removed.run_until_cancelled(self.keep(&process, first)).await {
             Some(never) => match never {},
-            None if self.lane == Lane::Bulk => "the connection to the node was lost",
+            None if self.lane != Lane::Main => "the connection to the node was lost",
             None => "the node is not a member of the cluster any more",
         };
         self.open_breaker(reason);
@@ -195,14 +196,12 @@ impl Peer {
         connected.map_err(|reason| Unconnected { reason, is_answered })
     }
 
-    /// Ends the bulk connection, too. Answers whether the reason is another one than before.
+    /// Ends the side connections, too. Answers whether the reason is another one than before.
     fn open_breaker(&self, reason: &str) -> bool {
         let mut state = self.state.lock();
         let news = state.down.as_deref() != Some(reason);
         state.down = Some(reason.to_owned());
-        if let Some(bulk) = state.bulk.take() {
-            bulk.remove();
-        }
+        std::mem::take(&mut state.sides).into_values().for_each(|side| side.remove());
         news
     }
 }

@@ -175,7 +175,7 @@ async fn find_nodes(source: NodeHeartbeat, peers: Arc<dyn Peers>) {
     match found {
         Ok(nodes) => {
             drop(heard);
-            learn(nodes, &source.record.locality, &source.client, &*peers);
+            learn(nodes, &source, &*peers);
         }
         Err(error) => {
             heard.nodes = UNHEARD;
@@ -193,12 +193,14 @@ async fn refresh(client: Client, heard: Arc<Mutex<Heard>>) {
     }
 }
 
-fn learn(nodes: Nodes, locality: &str, client: &Client, peers: &dyn Peers) {
+fn learn(nodes: Nodes, source: &NodeHeartbeat, peers: &dyn Peers) {
+    let (locality, client) = (source.record.locality.as_str(), &source.client);
     let records: Vec<NodeRecord> = nodes.nodes.into_iter().filter_map(|report| report.node).collect();
     let near = |node: &&NodeRecord| !locality.is_empty() && node.locality == locality;
     client.set_neighbours(records.iter().filter(near).map(|node| NodeId(node.id)).collect());
     let members = records.iter().filter(|node| node.state() != NodeState::Gone);
     client.regions().learn(members.map(|node| (NodeId(node.id), region_of(&node.locality))), region_of(locality));
     client.note_members(records.iter().filter(|node| node.state() != NodeState::Gone).map(|node| NodeId(node.id)));
+    source.meta.note_nodes(&records);
     peers.learn(records, nodes.meta_members);
 }

@@ -160,8 +160,12 @@ impl Hub {
         Box::pin(async move { raft.serve_snapshot(request).await })
     }
 
-    /// Answers a call to the meta group as this node's member knows it.
+    /// Answers a call to the meta group as this node's member knows it, or as a relay for timestamps.
     pub fn meta(&self, call: wire::Call) -> BoxFuture<'static, wire::Answer> {
+        if let (Some(wire::call::Body::RelayTimestamps(take)), Some(meta)) = (&call.body, self.layers.meta.get()) {
+            let (meta, take) = (meta.clone(), *take);
+            return Box::pin(async move { meta.relay_timestamps(take).await });
+        }
         let local = self.layers.meta.get().and_then(RemoteMeta::local);
         Box::pin(round_trips::scope(async move {
             match local {

@@ -29,6 +29,24 @@ const LOOK: Duration = Duration::from_millis(50);
 /// Longest time anything that is waited for takes, by the simulated clock.
 const PATIENCE: Duration = Duration::from_secs(90);
 
+/// The machines of a cluster.
+#[derive(Clone, Copy, Debug)]
+pub struct Layout {
+    pub(crate) machines: u64,
+    /// Whether those beyond three are further volumes of the others.
+    pub(crate) has_further_volumes: bool,
+    pub(crate) spread: Spread,
+}
+
+/// Where machines are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Spread {
+    Together,
+    /// In so many zones, which are no farther from each other than their machines are.
+    Zones(u64),
+    Regions,
+}
+
 /// A cluster.
 pub struct Cluster {
     pub(crate) network: Network,
@@ -45,8 +63,9 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Machines 1 to `count` that never ran. With an even seed, those beyond three are further volumes of the others.
-    pub(crate) fn new(count: u64, has_regions: bool, seed: u64) -> Arc<Self> {
+    /// Machines that never ran, numbered from 1.
+    pub(crate) fn new(layout: Layout, seed: u64) -> Arc<Self> {
+        let (count, has_regions) = (layout.machines, layout.spread == Spread::Regions);
         let begun = Instant::now();
         let mut random = StdRng::seed_from_u64(seed);
         let trace = Trace::new(begun);
@@ -56,8 +75,12 @@ impl Cluster {
             // Rates may differ by less than a tenth.
             let clocks = Clocks::new(begun, random.random_range(975..1025), random.random_range(-2000..2000));
             let directory = directory.path().join(id.to_string());
-            let volume_of = if seed.is_multiple_of(2) { id.saturating_sub(3) } else { 0 };
-            let locality = if has_regions { crate::regions::locality(id) } else { String::new() };
+            let volume_of = if layout.has_further_volumes { id.saturating_sub(3) } else { 0 };
+            let locality = match layout.spread {
+                Spread::Together => String::new(),
+                Spread::Zones(zones) => format!("zone=z{}", id % zones),
+                Spread::Regions => crate::regions::locality(id),
+            };
             (id, Machine::new(id, (volume_of, locality), clocks, network.clone(), directory))
         };
         let machines = (1..=count + DAMAGED_MAX).map(&mut machine).collect();

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use proto::{
     ClusterVersion, NodeId,
     kv::{Failure, Request, Response, failure::Kind, response},
-    meta::{Answer, Call, Node as NodeRecord, NodeState},
+    meta::{Answer, Call, Node as NodeRecord, NodeState, call},
     raft::{FetchSnapshot, Message, SnapshotChunk},
 };
 use raft::TransportError;
@@ -123,6 +123,9 @@ impl MetaTransport for Endpoint {
     fn call(&self, node: u64, call: Call, patience: Duration) -> BoxFuture<'_, Result<Answer, String>> {
         Box::pin(async move {
             let what = describe::call(&call);
+            if matches!(call.body, Some(call::Body::Timestamps(_) | call::Body::RelayTimestamps(_))) {
+                self.network.note_timestamp_request(self.node, node);
+            }
             let answer = self.call(node, what, move |hub: Hub| hub.meta(call));
             match tokio::time::timeout(patience, answer).await {
                 Ok(Ok(answer)) => Ok(answer),

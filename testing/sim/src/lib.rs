@@ -38,8 +38,11 @@ mod system_time;
 mod trace;
 mod workload;
 
-pub use cluster::Cluster;
+pub use cluster::{Cluster, Layout};
 pub use machine::{COLUMNAR_BYTES, Session};
 pub use run::Workloads;
 pub use scripted::Mishap;
-pub use workload::{all::KeyValueWorkloads, read_mostly::ReadMostlyWorkloads, regional::RegionalWorkloads};
+pub use workload::{
+    all::KeyValueWorkloads, many_nodes::ManyNodesWorkloads, read_mostly::ReadMostlyWorkloads,
+    regional::RegionalWorkloads,
+};

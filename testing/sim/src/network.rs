@@ -47,6 +47,9 @@ struct Delivery {
     message: Message,
 }
 
+/// By the node that was asked, the requests of each other one.
+pub(crate) type TimestampRequests = BTreeMap<u64, BTreeMap<u64, u64>>;
+
 struct State {
     random: StdRng,
     ports: BTreeMap<u64, Port>,
@@ -59,6 +62,7 @@ struct State {
     queues: BTreeMap<(u64, u64), mpsc::UnboundedSender<Delivery>>,
     /// When a node heard of another, and of which life.
     heard: BTreeMap<(u64, u64), (u64, Instant)>,
+    timestamp_requests: TimestampRequests,
 }
 
 /// The network of a cluster. Clones share it.
@@ -87,9 +91,10 @@ pub(crate) enum Lost {
 
 impl Network {
     pub(crate) fn new(seed: u64, has_regions: bool, trace: Trace) -> Self {
-        let (ports, cut, queues, heard) = Default::default();
+        let (ports, cut, queues, heard, timestamp_requests) = Default::default();
         let random = StdRng::seed_from_u64(seed);
-        let state = State { random, ports, cut, loss: 0, delay_max: DELAY_MAX, has_regions, queues, heard };
+        let state =
+            State { random, ports, cut, loss: 0, delay_max: DELAY_MAX, has_regions, queues, heard, timestamp_requests };
         Self { state: Arc::new(Mutex::new(state)), trace }
     }
 
@@ -164,6 +169,15 @@ impl Network {
     fn is_cut(&self, one: u64, other: u64) -> bool {
         let state = self.state.lock();
         state.cut.contains(&(one, other)) || state.cut.contains(&(other, one))
+    }
+
+    pub(crate) fn note_timestamp_request(&self, from: u64, to: u64) {
+        *self.state.lock().timestamp_requests.entry(to).or_default().entry(from).or_default() += 1;
+    }
+
+    /// Those since the last call.
+    pub(crate) fn take_timestamp_requests(&self) -> TimestampRequests {
+        std::mem::take(&mut self.state.lock().timestamp_requests)
     }
 
     pub(crate) fn chance(&self) -> bool {

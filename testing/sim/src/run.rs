@@ -16,7 +16,13 @@ use rand::RngExt;
 use tokio::{runtime::Runtime, task::JoinHandle, time::sleep};
 
 use crate::{
-    check, cluster::Cluster, faults, machine::Machine, panics, random, repair, system_time::Simulated, workload::insist,
+    check,
+    cluster::{Cluster, Layout, Spread},
+    faults,
+    machine::Machine,
+    panics, random, repair,
+    system_time::Simulated,
+    workload::insist,
 };
 
 /// Seeds below this have three nodes, which take less time. With more of them replicas move.
@@ -32,6 +38,13 @@ pub trait Workloads: Sized {
     const IS_SCRIPTED: bool = false;
     /// The stack that they need.
     const STACK_BYTES: usize;
+
+    /// The machines that a seed has.
+    fn layout(seed: u64) -> Layout {
+        let machines = if seed < SEEDS_OF_THREE || Self::IS_SCRIPTED { 3 } else { 3 + seed % 3 };
+        let spread = if Self::REGIONS { Spread::Regions } else { Spread::Together };
+        Layout { machines, has_further_volumes: seed.is_multiple_of(2), spread }
+    }
 
     /// Sets up their data while nothing goes wrong. Clients end once `stop` is set.
     fn prepare(cluster: &Arc<Cluster>, stop: Arc<AtomicBool>) -> impl Future<Output = Self>;
@@ -78,8 +91,7 @@ pub(crate) fn simulate<W: Workloads>(seed: u64, runtime: fn() -> Runtime) -> Rep
 }
 
 async fn run<W: Workloads>(seed: u64) -> Report {
-    let cluster =
-        Cluster::new(if seed < SEEDS_OF_THREE || W::IS_SCRIPTED { 3 } else { 3 + seed % 3 }, W::REGIONS, seed);
+    let cluster = Cluster::new(W::layout(seed), seed);
     // Not before: the names of temporary files are seeded by the clock, and those of two processes would collide.
     let _time = Simulated::begin();
     let chance = |times, of| cluster.random(|random| random.random_ratio(times, of));

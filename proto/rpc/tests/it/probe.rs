@@ -171,7 +171,12 @@ impl Service for Probed {
     }
 
     fn meta(&self, from: NodeId, call: meta::Call) -> BoxFuture<'static, meta::Answer> {
-        let Some(meta::call::Body::AllocateShards(count)) = call.body else { panic!("{call:?}") };
+        let count = match call.body {
+            Some(meta::call::Body::AllocateShards(count)) => count,
+            // Tests tell by the number which thread has answered.
+            Some(meta::call::Body::Timestamps(_)) => (std::thread::current().name() == Some("sharddb-oracle")).into(),
+            _ => panic!("{call:?}"),
+        };
         let body = Some(meta::answer::Body::First(1000 * from.0 + count));
         std::future::ready(meta::Answer { body, round_trips: 0 }).boxed()
     }

@@ -149,6 +149,17 @@ async fn calls_to_meta_are_carried() {
     assert!(ask_meta(&one.nodes, 3, meta::call::Body::AllocateShards(7)).await.is_err());
 }
 
+#[tokio::test]
+async fn prompt_calls_are_answered_by_a_thread_of_their_own() {
+    use ::meta::MetaTransport;
+    let (one, _two) = pair().await;
+    let call = meta::Call { body: Some(meta::call::Body::Timestamps(meta::TakeTimestamps::default())), clock_ms: 0 };
+    let patience = std::time::Duration::from_secs(60);
+    let usual = MetaTransport::call(&one.nodes, 2, call.clone(), patience).await.expect("an answer");
+    let prompt = one.nodes.call_promptly(2, call, patience).await.expect("an answer");
+    assert_eq!([usual.body, prompt.body], [1000, 1001].map(|first| Some(meta::answer::Body::First(first))));
+}
+
 struct Near;
 
 impl Transport for Near {

@@ -4,6 +4,7 @@ pub(crate) mod all;
 pub(crate) mod append;
 pub(crate) mod bank;
 pub(crate) mod feed;
+pub(crate) mod many_nodes;
 pub(crate) mod migrations;
 pub(crate) mod read_mostly;
 pub(crate) mod regional;
