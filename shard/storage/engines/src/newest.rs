@@ -1,4 +1,4 @@
-//! The newest versions of keys that were read lately, so that most points are read without a search in the tree.
+//! The newest versions of keys that were read lately, so that most points are read without a search in the engine.
 //!
 //! # Invariants
 //! * What is kept of a key is its newest version, or that it has none, at any moment at which no write of the key is under way.
@@ -15,7 +15,7 @@ use quick_cache::{Weighter, sync::Cache};
 use storage::{Batch, Cf, Cursor, Entry, Operation, Result, disk_waits};
 
 /// Keys of one read beyond which it passes the cache by, as a scan does.
-pub(crate) const KEYS_MAX: usize = 64;
+const KEYS_MAX: usize = 64;
 /// Groups of keys that are guarded together. Reads and writes that meet in one by accident only cost a search.
 const STRIPES: usize = 1024;
 /// Bytes that an entry takes beside its key and value.
@@ -31,13 +31,18 @@ type Suffix = [u8; Cf::VERSION_SUFFIX];
 /// Suffixes are inverted timestamps: no version sorts before this one.
 const FIRST: Suffix = [0; Cf::VERSION_SUFFIX];
 
-/// How an engine searches.
-pub(crate) trait Tree {
+/// The versions in an engine, past this cache.
+pub(crate) trait StoredVersions {
     /// As [`storage::Engine::first_version`].
     fn seek(&self, version_key: &[u8]) -> Result<Option<Entry>>;
 
-    /// A cursor over all versions as they are now, whose steps are cheap or fail. `None` if the engine has no such cursor.
-    fn steps(&self) -> Option<Box<dyn Cursor>>;
+    /// As [`storage::Engine::first_versions`].
+    fn seek_all(&self, version_keys: &[Vec<u8>]) -> Result<Vec<Option<Entry>>>;
+
+    /// A cursor over all versions as they are now, whose steps are cheap or fail. Without one nothing is read ahead.
+    fn bounded_cursor(&self) -> Option<Box<dyn Cursor>> {
+        None
+    }
 }
 
 pub(crate) struct Newest {
@@ -91,23 +96,23 @@ impl Newest {
         }
     }
 
-    /// The first version at or after `version_key`: from here, or else from the tree.
-    pub(crate) fn first_version(&self, version_key: &[u8], tree: &impl Tree) -> Result<Option<Entry>> {
-        let Some((key, wanted)) = split(version_key) else { return tree.seek(version_key) };
+    /// The first version at or after `version_key`: from here, or else from the engine.
+    pub(crate) fn first_version(&self, version_key: &[u8], stored: &impl StoredVersions) -> Result<Option<Entry>> {
+        let Some((key, wanted)) = split(version_key) else { return stored.seek(version_key) };
         match self.kept.get(key) {
             Some(None) => return Ok(None),
-            Some(Some(newest)) if newest.suffix < *wanted => return tree.seek(version_key),
+            Some(Some(newest)) if newest.suffix < *wanted => return stored.seek(version_key),
             Some(Some(newest)) => return Ok(Some(([key, &newest.suffix[..]].concat(), newest.value.to_vec()))),
             None => {}
         }
         // The newest version is nearly always the one that is looked for, and worth keeping.
         let (search, waits) = (Search(self.searches.fetch_add(1, SeqCst)), disk_waits());
-        match tree.seek(&[key, &FIRST[..]].concat())? {
+        match stored.seek(&[key, &FIRST[..]].concat())? {
             Some(newest) => {
                 self.keep_version(search, &newest.0, &newest.1);
                 // Nobody asked for the neighbours, so they are not worth a wait for the disk.
                 if disk_waits() == waits && self.has_room() {
-                    self.read_ahead(search, &newest.0, tree);
+                    self.read_ahead(search, &newest.0, stored);
                 }
                 if newest.0[..] >= *version_key {
                     return Ok(Some(newest));
@@ -121,7 +126,19 @@ impl Newest {
             // A longer key may stand before the version.
             None => {}
         }
-        tree.seek(version_key)
+        stored.seek(version_key)
+    }
+
+    /// The same for several keys.
+    pub(crate) fn first_versions(
+        &self,
+        version_keys: &[Vec<u8>],
+        stored: &impl StoredVersions,
+    ) -> Result<Vec<Option<Entry>>> {
+        if version_keys.len() > KEYS_MAX {
+            return stored.seek_all(version_keys);
+        }
+        version_keys.iter().map(|version_key| self.first_version(version_key, stored)).collect()
     }
 
     /// What is read ahead never pushes out what was asked for.
@@ -130,8 +147,8 @@ impl Newest {
     }
 
     /// Keeps the keys after one, up to the next that is kept: a step costs a fraction of a search. A failure only ends it.
-    fn read_ahead(&self, search: Search, version_key: &[u8], tree: &impl Tree) -> Option<()> {
-        let mut cursor = tree.steps()?;
+    fn read_ahead(&self, search: Search, version_key: &[u8], stored: &impl StoredVersions) -> Option<()> {
+        let mut cursor = stored.bounded_cursor()?;
         let (mut previous, mut left) = (version_key.to_vec(), READ_AHEAD_BYTES);
         let mut more = cursor.seek(version_key).ok()?;
         while more {
@@ -290,13 +307,17 @@ mod tests {
         meanwhile: Option<&'t dyn Fn(&MemoryEngine)>,
     }
 
-    impl Tree for Counting<'_> {
+    impl StoredVersions for Counting<'_> {
         fn seek(&self, version_key: &[u8]) -> Result<Option<Entry>> {
             self.seeks.update(|seeks| seeks + 1);
             self.engine.first_version(version_key)
         }
 
-        fn steps(&self) -> Option<Box<dyn Cursor>> {
+        fn seek_all(&self, version_keys: &[Vec<u8>]) -> Result<Vec<Option<Entry>>> {
+            version_keys.iter().map(|version_key| self.seek(version_key)).collect()
+        }
+
+        fn bounded_cursor(&self) -> Option<Box<dyn Cursor>> {
             let cursor = self.engine.cursor(Cf::Data, &Span::default()).ok();
             self.meanwhile.inspect(|write| write(&self.engine));
             cursor
@@ -314,37 +335,37 @@ mod tests {
         writing.succeeded();
     }
 
-    fn read(cache: &Newest, tree: &Counting<'_>, number: u32) -> Option<u8> {
-        cache.first_version(&version_key(number, u64::MAX), tree).expect("a read").map(|(_, value)| value[0])
+    fn read(cache: &Newest, stored: &Counting<'_>, number: u32) -> Option<u8> {
+        cache.first_version(&version_key(number, u64::MAX), stored).expect("a read").map(|(_, value)| value[0])
     }
 
     #[test]
     fn a_miss_brings_its_neighbours_until_the_cache_is_nearly_full() {
-        let (cache, tree) = (Newest::new(1 << 20), Counting::default());
-        [1, 2].into_iter().for_each(|ts| write(&cache, &tree.engine, 0..20_000, ts));
-        assert!((0..3700).all(|number| read(&cache, &tree, number) == Some(2)));
+        let (cache, stored) = (Newest::new(1 << 20), Counting::default());
+        [1, 2].into_iter().for_each(|ts| write(&cache, &stored.engine, 0..20_000, ts));
+        assert!((0..3700).all(|number| read(&cache, &stored, number) == Some(2)));
         // Two versions of 37 keys are read at a time.
-        assert!(tree.seeks.get() <= 100, "{}", tree.seeks.get());
-        assert!((3700..19_000).all(|number| read(&cache, &tree, number) == Some(2)));
-        tree.seeks.take();
-        assert!((19_000..20_000).all(|number| read(&cache, &tree, number) == Some(2)));
-        assert_eq!(tree.seeks.get(), 1000);
+        assert!(stored.seeks.get() <= 100, "{}", stored.seeks.get());
+        assert!((3700..19_000).all(|number| read(&cache, &stored, number) == Some(2)));
+        stored.seeks.take();
+        assert!((19_000..20_000).all(|number| read(&cache, &stored, number) == Some(2)));
+        assert_eq!(stored.seeks.get(), 1000);
     }
 
     #[test]
     fn a_new_key_is_searched_for_once() {
-        let (cache, tree) = (Newest::new(1 << 20), Counting::default());
-        assert_eq!([read(&cache, &tree, 7), read(&cache, &tree, 7)], [None, None]);
-        write(&cache, &tree.engine, 7..8, 1);
-        assert_eq!((read(&cache, &tree, 7), tree.seeks.get()), (Some(1), 1));
+        let (cache, stored) = (Newest::new(1 << 20), Counting::default());
+        assert_eq!([read(&cache, &stored, 7), read(&cache, &stored, 7)], [None, None]);
+        write(&cache, &stored.engine, 7..8, 1);
+        assert_eq!((read(&cache, &stored, 7), stored.seeks.get()), (Some(1), 1));
     }
 
     #[test]
     fn a_neighbour_that_is_written_while_it_is_read_ahead_is_not_kept() {
         let cache = Newest::new(1 << 20);
         let meanwhile = |engine: &MemoryEngine| write(&cache, engine, 1..2, 2);
-        let tree = Counting { meanwhile: Some(&meanwhile), ..Counting::default() };
-        write(&cache, &tree.engine, 0..2, 1);
-        assert_eq!([read(&cache, &tree, 0), read(&cache, &tree, 1)], [Some(1), Some(2)]);
+        let stored = Counting { meanwhile: Some(&meanwhile), ..Counting::default() };
+        write(&cache, &stored.engine, 0..2, 1);
+        assert_eq!([read(&cache, &stored, 0), read(&cache, &stored, 1)], [Some(1), Some(2)]);
     }
 }

@@ -24,7 +24,7 @@ use storage::{
 use self::{store::Store, worker::Worker};
 use crate::{
     EngineOptions, VolumeEngine, corrupt,
-    newest::{self, Newest, Tree},
+    newest::{Newest, StoredVersions},
 };
 
 /// Full memtables from which on a writer waits for the flush.
@@ -64,14 +64,15 @@ fn convert(error: lsm_tree::Error) -> Error {
     }
 }
 
-impl Tree for FjallEngine {
+/// It has no bounded cursor: a step passes any number of the tree's own tombstones.
+impl StoredVersions for FjallEngine {
     fn seek(&self, version_key: &[u8]) -> Result<Option<Entry>> {
         self.store.view().first_version(version_key)
     }
 
-    /// A step passes any number of the tree's own tombstones.
-    fn steps(&self) -> Option<Box<dyn Cursor>> {
-        None
+    fn seek_all(&self, version_keys: &[Vec<u8>]) -> Result<Vec<Option<Entry>>> {
+        let view = self.store.view();
+        version_keys.iter().map(|key| view.first_version(key)).collect()
     }
 }
 
@@ -104,11 +105,7 @@ impl Engine for FjallEngine {
     }
 
     fn first_versions(&self, version_keys: &[Vec<u8>]) -> Result<Vec<Option<Entry>>> {
-        if version_keys.len() <= newest::KEYS_MAX {
-            return version_keys.iter().map(|version_key| self.first_version(version_key)).collect();
-        }
-        let view = self.store.view();
-        version_keys.iter().map(|key| view.first_version(key)).collect()
+        self.newest.first_versions(version_keys, self)
     }
 
     fn snapshot(&self) -> Box<dyn Snapshot> {

@@ -40,7 +40,7 @@ use self::{
 };
 use crate::{
     EngineOptions, VolumeEngine, corrupt,
-    newest::{self, Newest, Tree, is_same_key},
+    newest::{Newest, StoredVersions, is_same_key},
 };
 
 /// The file that names the manifest, and stands for it.
@@ -264,12 +264,19 @@ pub(crate) fn convert(error: rocksdb::Error, action: &'static str) -> Error {
     }
 }
 
-impl Tree for RocksEngine {
+impl StoredVersions for RocksEngine {
     fn seek(&self, version_key: &[u8]) -> Result<Option<Entry>> {
         self.points.with(&self.db, |versions| seek_version(versions, version_key))
     }
 
-    fn steps(&self) -> Option<Box<dyn Cursor>> {
+    fn seek_all(&self, version_keys: &[Vec<u8>]) -> Result<Vec<Option<Entry>>> {
+        if let Some(found) = dense_reads::first_versions(&self.db, version_keys) {
+            return Ok(found);
+        }
+        self.points.with(&self.db, |versions| version_keys.iter().map(|key| seek_version(versions, key)).collect())
+    }
+
+    fn bounded_cursor(&self) -> Option<Box<dyn Cursor>> {
         Some(Box::new(RocksCursor::for_steps(&self.db)))
     }
 }
@@ -300,13 +307,7 @@ impl Engine for RocksEngine {
     }
 
     fn first_versions(&self, version_keys: &[Vec<u8>]) -> Result<Vec<Option<Entry>>> {
-        if version_keys.len() <= newest::KEYS_MAX {
-            return version_keys.iter().map(|version_key| self.first_version(version_key)).collect();
-        }
-        if let Some(found) = dense_reads::first_versions(&self.db, version_keys) {
-            return Ok(found);
-        }
-        self.points.with(&self.db, |versions| version_keys.iter().map(|key| seek_version(versions, key)).collect())
+        self.newest.first_versions(version_keys, self)
     }
 
     fn snapshot(&self) -> Box<dyn Snapshot> {
