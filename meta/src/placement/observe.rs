@@ -43,7 +43,7 @@ const FREE_BYTES_ENOUGH: u64 = 1 << 30;
 const YOUNG_MS: u64 = 10_000;
 /// Nor is one that has missed a sign of life: it may be on its way down or up.
 const SILENCE_MS: u64 = HEARTBEAT_MS + HEARTBEAT_MS / 2;
-/// A node that is idle for so much of the time is short of nothing.
+/// A node that leaves so much of its processors unused is short of nothing.
 const HEADROOM_PERCENT: u32 = 50;
 /// Time after which placement looks although nothing was reported: shards grow cold, and cooldowns end.
 const AGEING_MS: u64 = 5000;

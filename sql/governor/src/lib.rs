@@ -33,4 +33,5 @@ pub use meter::{Meter, WaitEvent, Waiting};
 pub use remote::{note_remote_request, note_replication};
 pub use running::{before_computing, checkpoint, current, current_share, fork, fork_blocking, idle, scope, yield_now};
 pub use temp_files::TempFileSize;
+pub use usage::{Usage, UsageMonitor};
 pub use watchdog::{RESERVE_WORKERS, Watchdog, start};

@@ -15,13 +15,15 @@ const INTERVAL: Duration = Duration::from_millis(100);
 
 /// Averages of late, in processors.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Usage {
-    pub(crate) own: f64,
-    /// They are the machine's also in a container.
-    pub(crate) idle: f64,
+pub struct Usage {
+    /// Those that this process has used.
+    pub own: f64,
+    /// Those that nobody has. They are the machine's also in a container.
+    pub idle: f64,
 }
 
-pub(crate) struct UsageMonitor {
+/// Measures [`Usage`] from one look to the next.
+pub struct UsageMonitor {
     process: File,
     machine: File,
     /// When they were last read, and the own and the idle ticks until then.
@@ -32,12 +34,13 @@ pub(crate) struct UsageMonitor {
 
 impl UsageMonitor {
     /// If the system tells it.
-    pub(crate) fn open() -> Option<Self> {
+    pub fn open() -> Option<Self> {
         let (process, machine) = (File::open("/proc/self/stat").ok()?, File::open("/proc/stat").ok()?);
         Some(Self { last: (Instant::now(), ticks(&process, &machine)?), process, machine, usage: None })
     }
 
-    pub(crate) fn look(&mut self, now: Instant) -> Option<Usage> {
+    /// The usage since the last look; the one before, if that was only a moment ago.
+    pub fn look(&mut self, now: Instant) -> Option<Usage> {
         let (then, before) = self.last;
         if now - then >= INTERVAL
             && let Some(ticks) = ticks(&self.process, &self.machine)
