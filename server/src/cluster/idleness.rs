@@ -2,11 +2,11 @@
 //!
 //! Its worker threads bound that, and so does the machine: threads that are idle are of no use while other processes take every processor.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use governor::{Usage, UsageMonitor};
 use parking_lot::Mutex;
-use tokio::runtime::Handle;
+use tokio::{runtime::Handle, time::Instant};
 
 /// The shortest time that is measured.
 const PERIOD: Duration = Duration::from_millis(900);
@@ -34,7 +34,7 @@ impl Idleness {
         let last = last.get_or_insert_with(|| Sample { at, busy, machine: UsageMonitor::open(), percent: 0 });
         let passed = at.saturating_duration_since(last.at);
         if passed >= PERIOD {
-            let usage = last.machine.as_mut().and_then(|machine| machine.look(at));
+            let usage = last.machine.as_mut().and_then(|machine| machine.look(at.into_std()));
             last.percent = idle_percent(busy.saturating_sub(last.busy).div_duration_f64(passed), usage);
             (last.at, last.busy) = (at, busy);
         }
