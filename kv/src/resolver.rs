@@ -7,7 +7,7 @@ use proto::{
     kv::{self, request, txn_status},
 };
 
-use crate::{Client, Route, client::Routed};
+use crate::{Client, RangeMap, Route, client::Routed};
 
 /// Splits that resolving follows.
 const SPLITS_MAX: usize = 256;
@@ -72,30 +72,21 @@ impl Resolver<'_> {
 
     /// Answers whether every shard has resolved its part.
     async fn resolve_once(&self, spans: &[kv::Span]) -> bool {
-        let mut by_shard: Vec<(Route, Vec<kv::Span>)> = Vec::new();
-        for (route, part) in spans.iter().flat_map(|span| self.client.ranges().routes(span)) {
-            match by_shard.iter_mut().find(|(known, _)| *known == route) {
-                Some((_, parts)) => parts.push(part),
-                None => by_shard.push((route, vec![part])),
-            }
-        }
         let (last, others): (Vec<_>, Vec<_>) =
-            by_shard.into_iter().partition(|(route, _)| route.contains(self.primary));
-        let others = others.into_iter().map(|(route, parts)| self.resolve_at(route, parts, false));
+            parts(&self.client.ranges(), spans).into_iter().partition(|part| part.route.contains(self.primary));
+        let others = others.into_iter().map(|part| self.resolve_at(part, false));
         let mut complete = join_all(others).await.into_iter().all(|complete| complete);
-        for (route, parts) in last {
-            complete &= self.resolve_at(route, parts, complete).await;
+        for part in last {
+            complete &= self.resolve_at(part, complete).await;
         }
         complete
     }
 
-    async fn resolve_at(&self, route: Route, parts: Vec<kv::Span>, forget_record: bool) -> bool {
-        let is_point = |span: &kv::Span| span.end == proto::after_prefix(&span.start);
-        let (points, spans): (Vec<_>, Vec<_>) = parts.into_iter().partition(is_point);
+    async fn resolve_at(&self, Part { route, keys, spans }: Part, forget_record: bool) -> bool {
         let resolve = kv::Resolve {
             commit: self.outcome.is_some(),
             commit_ts: self.outcome.unwrap_or_default().0,
-            keys: points.into_iter().map(|span| span.start).collect(),
+            keys,
             spans,
             forget_record,
             primary: if forget_record { self.primary.clone() } else { Bytes::new() },
@@ -114,4 +105,31 @@ impl Resolver<'_> {
             }
         }
     }
+}
+
+/// What one shard has to resolve.
+struct Part {
+    route: Route,
+    keys: Vec<Bytes>,
+    spans: Vec<kv::Span>,
+}
+
+/// Cuts a transaction's spans at the borders of shards.
+///
+/// Each of them begins with a key, and no key is a prefix of another, so one that covers just that prefix holds one key. That is not
+/// so for its pieces: a border may be any prefix, and a shard may hold all of it, such as a whole table.
+fn parts(map: &RangeMap, spans: &[kv::Span]) -> Vec<Part> {
+    let mut parts: Vec<Part> = Vec::new();
+    for span in spans {
+        let is_one_key = span.end == proto::after_prefix(&span.start);
+        for (route, piece) in map.routes(span) {
+            let is_key = is_one_key && piece.start == span.start;
+            let at = parts.iter().position(|part| part.route.shard == route.shard).unwrap_or_else(|| {
+                parts.push(Part { route, keys: Vec::new(), spans: Vec::new() });
+                parts.len() - 1
+            });
+            if is_key { parts[at].keys.push(piece.start) } else { parts[at].spans.push(piece) }
+        }
+    }
+    parts
 }

@@ -119,6 +119,43 @@ async fn an_intent_that_is_only_to_be_resolved_keeps_no_writer_out() {
     assert_eq!(all(fixture.client()).await, pairs(&[("a", "new"), ("d", "newer"), ("h", "newer")]));
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn intents_are_resolved_in_a_shard_that_was_split_off_around_their_prefix() {
+    for (is_prepared, commits) in [(false, true), (false, false), (true, true), (true, false)] {
+        let fixture = Fixture::new().await;
+        let client = fixture.client();
+        let mut txn = client.begin(TxnOptions::default());
+        let names = ["a1", "b1", "b2", "c1", "d1"];
+        names.iter().for_each(|name| txn.put_guarded(key(name), Bytes::from_static(b"new")));
+        let split = async || client.split_at(&["b", "c", "d"].map(key)).await.expect("the shard is cut");
+        if is_prepared {
+            let preparation = txn.prepare(key("z")).await.expect("it can be prepared");
+            let prepared = preparation.prepared().clone();
+            preparation.finish().await.expect("it is prepared");
+            split().await;
+            let ended = match commits {
+                true => client.commit_prepared(&prepared, None).await,
+                false => client.roll_back_prepared(&prepared).await,
+            };
+            ended.expect("it ends");
+        } else {
+            txn.put_guarded(key("z"), vec![0; 9 << 20].into());
+            txn.relieve().await.expect("its writes become intents");
+            assert!(fixture.has_intent(&key("b1")));
+            split().await;
+            if commits {
+                txn.commit().await.expect("it commits");
+            } else {
+                txn.rollback().await;
+            }
+        }
+        crate::cluster::eventually("its record is forgotten", || records(&fixture) == 0);
+        let case = format!("prepared: {is_prepared}, commits: {commits}");
+        assert!(names.iter().all(|name| !fixture.has_intent(&key(name))), "{case}");
+        assert_eq!(all(client).await, pairs(&names.map(|name| (name, "new"))[..if commits { 5 } else { 0 }]), "{case}");
+    }
+}
+
 /// Lets a transaction's coordinator finish between a look at an intent and the question about it.
 struct FinishingFirst(Client);
 
