@@ -108,6 +108,16 @@ impl Client {
         self.publish(shard).await
     }
 
+    /// The same for a shard that a known node leads, so that the range map need not name any of its replicas.
+    #[boxed::future]
+    pub async fn settle_replicas_at(&self, leader: NodeId, shard: ShardId) -> Result<()> {
+        let description = self.describe_shard(leader, shard).await?;
+        if description.serves {
+            self.put_description(description).await?;
+        }
+        self.settle_replicas(shard).await
+    }
+
     /// Hands a shard's leadership to one of its voters; nothing happens if it has it.
     #[boxed::future]
     pub async fn place_leader(&self, shard: ShardId, node: NodeId) -> Result<()> {
@@ -238,7 +248,10 @@ impl Client {
 
     /// Tells meta a shard's range and replicas.
     pub(crate) async fn publish(&self, shard: ShardId) -> Result<()> {
-        let description = self.shard_at_leader(shard).await?;
+        self.put_description(self.shard_at_leader(shard).await?).await
+    }
+
+    async fn put_description(&self, description: kv::ShardDescription) -> Result<()> {
         self.put_ranges(vec![crate::admin::descriptor(description).ok_or_else(|| unexpected("Describe"))?]).await?;
         self.refresh_ranges().await
     }

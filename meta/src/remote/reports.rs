@@ -168,10 +168,12 @@ impl RemoteMeta {
 
     /// Puts the ranges that are newer than what the map knows. Answers whether the map knows all of them now. Ranges of
     /// replicas that do not lead count as well: parts of a split may be led by different nodes, and make no map one by one.
+    /// A replica that waits for its first snapshot knows a range but no voters, and nobody could find the shard by that.
     async fn put_news(&self, ranges: Vec<RangeDescriptor>) -> kv::Result<bool> {
         let table = self.range_table().await?;
         let is_news = |range: &RangeDescriptor| table.at(&range.start).is_none_or(|known| known.epoch < range.epoch);
-        let news: Vec<RangeDescriptor> = ranges.into_iter().filter(is_news).collect();
+        let news: Vec<RangeDescriptor> =
+            ranges.into_iter().filter(|range| !range.replicas.is_empty() && is_news(range)).collect();
         if news.is_empty() {
             return Ok(true);
         }

@@ -127,6 +127,23 @@ async fn a_split_that_nobody_reported_is_reported_by_who_has_its_parts() {
     assert_eq!(body.asked.load(Ordering::SeqCst), asked, "nothing has changed since");
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_replica_that_knows_no_voters_reports_no_range() {
+    let (_cluster, network) = cluster().await;
+    let remote = network.node(9);
+    let body = Arc::<Body>::default();
+    *body.ranges.lock() = vec![RangeDescriptor { replicas: Vec::new(), ..range(1, "", "", 2) }];
+    remote.keep_heartbeat(Arc::clone(&body) as Arc<dyn HeartbeatSource>);
+    let map = async || {
+        sleep(Duration::from_secs(2)).await;
+        let range = remote.range_table().await.expect("the map").to_vec().remove(0);
+        (range.epoch, range.replicas)
+    };
+    assert_eq!(map().await, (1, vec![1]));
+    *body.ranges.lock() = vec![range(1, "", "", 3)];
+    assert_eq!(map().await, (3, vec![1]));
+}
+
 /// Waits that last until they are ended.
 #[derive(Default)]
 struct Queue {

@@ -130,7 +130,7 @@ impl Layers {
             raft: Arc::clone(&raft),
             own: NodeId(id),
         });
-        let unpublished = peers.as_ref().map(|_| Unpublished { node: node.clone(), client: client.clone() });
+        let unpublished = peers.as_ref().map(|_| Unpublished { node: node.clone(), client: client.clone(), own });
         let replica_gc =
             peers.as_ref().map(|_| ReplicaGc { node: node.clone(), client: client.clone(), own: NodeId(id) });
         let empty =

@@ -1,4 +1,5 @@
-//! Shards whose replicas the range map has wrong: whoever changed them ended before it said so, or half way.
+//! Shards whose replicas the range map has wrong: whoever changed them ended before it said so, or half way, or a
+//! follower's report came late.
 //!
 //! The meta group plans by the map. What it does not know of, it neither replaces nor misses.
 
@@ -17,6 +18,7 @@ const INTERVAL: Duration = Duration::from_secs(10);
 pub(crate) struct Unpublished {
     pub(crate) node: Node,
     pub(crate) client: Client,
+    pub(crate) own: NodeId,
 }
 
 impl Unpublished {
@@ -26,7 +28,7 @@ impl Unpublished {
         loop {
             tokio::time::sleep(INTERVAL).await;
             for shard in looks.ripe(&self.differing()) {
-                match self.client.settle_replicas(shard).await {
+                match self.client.settle_replicas_at(self.own, shard).await {
                     Ok(()) => tracing::info!(%shard, "the range map knows its replicas again"),
                     Err(error) => tracing::debug!(%shard, %error, "the range map has other replicas"),
                 }

@@ -19,6 +19,8 @@ use crate::cluster::Cluster;
 /// Longest time until nothing is left of transactions. Coordinators that are gone are waited for ten seconds, which take
 /// twice as long while timestamps wait for a clock that was set back.
 const LEFT_MAX: Duration = Duration::from_secs(40);
+/// Longest time until a leader has corrected the range map. It looks every ten seconds, and acts at the third look.
+const CORRECTED_MAX: Duration = Duration::from_secs(60);
 /// Longest time until replicas are equal.
 const EQUAL_MAX: Duration = Duration::from_secs(60);
 /// Time between looks.
@@ -85,6 +87,19 @@ pub(crate) async fn voters_stay(cluster: &Cluster) {
     sleep(PUBLISHED).await;
     for (shard, id) in obeyed.intersection(&voters(cluster).await) {
         cluster.violation(format!("node {id} has deleted its voter of group {shard}"));
+    }
+}
+
+/// A late report may leave the range map without any of a shard's replicas. Its leader corrects that.
+pub(crate) async fn map_is_corrected(cluster: &Cluster) {
+    let mut layers = cluster.members().filter_map(|machine| machine.layers());
+    let (Some(range), Some(layers)) = (ranges(cluster).await.pop(), layers.next()) else { return };
+    let (client, start) = (layers.client(), range.start.clone());
+    let put = client.meta().put_ranges(vec![RangeDescriptor { replicas: Vec::new(), ..range }]).await;
+    // It is refused if the shard was split meanwhile.
+    if put.is_ok() && client.refresh_ranges().await.is_ok() {
+        let is_named = || !client.ranges().route(&start).replicas.is_empty();
+        cluster.within(CORRECTED_MAX, "the range map names a shard's replicas again", is_named).await;
     }
 }
 

@@ -127,6 +127,9 @@ async fn run<W: Workloads>(seed: u64) -> Report {
     join_all(clients).await;
     repair::finish(&cluster).await;
     cluster.until("every node has started", || cluster.members().all(|machine| machine.layers().is_some())).await;
+    if seed % 16 == 1 {
+        check::map_is_corrected(&cluster).await;
+    }
     let operations = Box::pin(workloads.check(&cluster)).await;
     check::quiet(&cluster).await;
     check::remembered(&cluster, &replicas);
