@@ -1,8 +1,8 @@
 //! The loop that carries placement out, on the leader of the meta group.
 //!
 //! Looks around every second; where nothing has changed it does nothing more. Each step runs as a task of its own. A group
-//! whose step failed is left alone for a while, longer each time. A leader that is new waits until nodes had time to say
-//! what they lead.
+//! whose step failed is left alone for a while, longer each time. A failed split delays only the next split, since the shard may
+//! lack replicas. A leader that is new waits until nodes had time to say what they lead.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -104,8 +104,8 @@ struct Steps {
     /// Each answers the shards that it has made.
     tasks: JoinSet<Result<Vec<u64>, String>>,
     running: BTreeMap<Id, Running>,
-    /// Failures in a row of a group, and when it is tried again.
-    failures: BTreeMap<u64, (u32, u64)>,
+    failures: Backoffs,
+    failed_splits: Backoffs,
     /// What was seen when there was nothing to do.
     quiet: Option<Signature>,
     /// Nodes that are known to be full.
@@ -116,6 +116,34 @@ struct Steps {
     surveys: JoinSet<()>,
 }
 
+/// For each group, its failures in a row and when it is tried again.
+#[derive(Default)]
+struct Backoffs(BTreeMap<u64, (u32, u64)>);
+
+impl Backoffs {
+    fn note_failure(&mut self, shard: u64, now_ms: u64) {
+        let (count, until_ms) = self.0.entry(shard).or_default();
+        *until_ms = now_ms + RETRY_MIN_MS.saturating_mul(1 << (*count).min(10)).min(RETRY_MAX_MS);
+        *count += 1;
+    }
+
+    fn note_success(&mut self, shard: u64) {
+        self.0.remove(&shard);
+    }
+
+    fn forget_old(&mut self, now_ms: u64) {
+        self.0.retain(|_, (_, until_ms)| *until_ms + RETRY_MAX_MS > now_ms);
+    }
+
+    fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    fn waiting(&self, now_ms: u64) -> BTreeSet<u64> {
+        self.0.iter().filter(|(_, (_, until_ms))| *until_ms > now_ms).map(|(shard, _)| *shard).collect()
+    }
+}
+
 struct Running {
     job: u64,
     step: Step,
@@ -123,8 +151,8 @@ struct Running {
 }
 
 async fn drive(inner: Weak<Inner>, mover: Arc<dyn Mover>) {
-    let (tasks, running, failures, quiet, full, events, surveys) = Default::default();
-    let mut steps = Steps { mover, tasks, running, failures, quiet, full, events, surveys };
+    let (tasks, running, failures, failed_splits, quiet, full, events, surveys) = Default::default();
+    let mut steps = Steps { mover, tasks, running, failures, failed_splits, quiet, full, events, surveys };
     let signals = inner.upgrade().map(|inner| (inner.group.leadership(), Arc::clone(&inner.orders.told)));
     let Some((mut leadership, ordered)) = signals else { return };
     loop {
@@ -158,7 +186,8 @@ impl Steps {
         if meta.inner.leading().is_none() {
             return self.give_up(meta);
         }
-        self.failures.retain(|_, (_, until_ms)| *until_ms + RETRY_MAX_MS > now_ms);
+        self.failures.forget_old(now_ms);
+        self.failed_splits.forget_old(now_ms);
         meta.inner.jobs.lock().end_cooldowns(now_ms);
         // A lease that has lapsed for a moment is waited for.
         if !meta.leads() {
@@ -170,14 +199,15 @@ impl Steps {
             self.surveys.spawn(meta.clone().gather_evidence(Arc::clone(&self.mover)));
         }
         let signature = meta.signature();
-        let is_quiet = self.running.is_empty() && self.failures.is_empty() && self.quiet.as_ref() == Some(&signature);
+        let has_retries = !self.failures.is_empty() || !self.failed_splits.is_empty();
+        let is_quiet = self.running.is_empty() && !has_retries && self.quiet.as_ref() == Some(&signature);
         if is_quiet || meta.inner.registry.lock().age_ms(now_ms) < SETTLING_MS {
             return;
         }
-        let view = meta.view();
+        let mut view = meta.view();
         self.tell_of_full(&view);
-        let held: BTreeSet<u64> =
-            self.failures.iter().filter(|(_, (_, until_ms))| *until_ms > now_ms).map(|(shard, _)| *shard).collect();
+        let (held, unsplit) = (self.failures.waiting(now_ms), self.failed_splits.waiting(now_ms));
+        view.groups.iter_mut().for_each(|group| group.is_divisible &= !unsplit.contains(&group.shard));
         let running = meta.inner.jobs.lock().actions();
         let steps = plan(&view, &running, &held, Limits::of(view.nodes.len()));
         self.quiet = steps.is_empty().then_some(signature);
@@ -290,16 +320,16 @@ impl Steps {
         };
         let Some(Running { job, step: (action, reason), .. }) = self.running.remove(&id) else { return };
         let now_ms = meta.inner.clock.uptime_ms();
+        let backoffs =
+            if matches!(action, Action::Split { .. }) { &mut self.failed_splits } else { &mut self.failures };
         match &outcome {
             Outcome::Done(made) => {
-                self.failures.remove(&action.shard());
+                backoffs.note_success(action.shard());
                 note_done(meta, (&action, reason), made, now_ms);
             }
             Outcome::Failed(error) => {
                 tracing::warn!(%action, %error, "placement failed");
-                let failures = self.failures.entry(action.shard()).or_default();
-                let pause = RETRY_MIN_MS.saturating_mul(1 << failures.0.min(10)).min(RETRY_MAX_MS);
-                *failures = (failures.0 + 1, now_ms + pause);
+                backoffs.note_failure(action.shard(), now_ms);
             }
             Outcome::Cancelled => {}
         }
@@ -323,7 +353,7 @@ impl Steps {
         self.tasks.abort_all();
         self.surveys.abort_all();
         self.running.clear();
-        self.failures.clear();
+        (self.failures, self.failed_splits) = Default::default();
         self.events.clear();
         self.quiet = None;
         meta.inner.jobs.lock().give_up("this node no longer leads the meta group");

@@ -11,7 +11,10 @@ use std::{
 
 use kv::{BoxFuture, MetaClient, SplitBy};
 use parking_lot::Mutex;
-use proto::meta::{Damage, Job, Node, NodeHeartbeat, NodeState, RangeDescriptor, SetNodeState, Shards};
+use proto::{
+    ClusterVersion,
+    meta::{Damage, Job, Node, NodeHeartbeat, NodeState, RangeDescriptor, SetNodeState, ShardLoad, Shards},
+};
 use sharddb_meta::{
     Reading, RemoteMeta, Survey,
     placement::{META, Mover, Progress},
@@ -30,6 +33,8 @@ struct Paper {
     log: Arc<Log>,
     leaders: Mutex<BTreeMap<u64, u64>>,
     broken: AtomicBool,
+    /// Whether the shards report a size at which they are split.
+    is_large: AtomicBool,
     /// By shard and volume: the replicas that are not whole.
     faults: Mutex<BTreeMap<(u64, u64), Reading>>,
 }
@@ -98,7 +103,8 @@ impl Mover for Paper {
     }
 
     fn split(&self, shard: u64, _by: SplitBy) -> BoxFuture<'_, Result<Vec<u64>, String>> {
-        panic!("shard {shard} has reported no size");
+        assert!(self.is_large.load(Ordering::SeqCst), "shard {shard} has reported no size");
+        Box::pin(async { Err("it has no key to split at".to_owned()) })
     }
 
     fn merge(
@@ -144,6 +150,7 @@ impl World {
             log,
             leaders,
             broken: AtomicBool::new(false),
+            is_large: AtomicBool::new(false),
             faults: Mutex::default(),
         });
         for node in 1..=NODES {
@@ -164,10 +171,14 @@ impl World {
         for _ in 0..seconds {
             for id in nodes {
                 let leaders = self.mover.leaders.lock().clone();
-                let shards = leaders.into_iter().filter(|(_, node)| node == id).map(|(shard, _)| shard).collect();
+                let shards: Vec<u64> =
+                    leaders.into_iter().filter(|(_, node)| node == id).map(|(shard, _)| shard).collect();
+                let large = shards.iter().filter(|_| self.mover.is_large.load(Ordering::SeqCst));
+                let loads = large.map(|&shard| ShardLoad { shard, epoch: 1, bytes: 1 << 30, ..ShardLoad::default() });
+                let loads = loads.collect();
                 let node = Some(Node { id: *id, store: format!("s{id}"), ..Node::default() });
                 let leads = Some(Shards { shards });
-                let heartbeat = NodeHeartbeat { node, leads, ..NodeHeartbeat::default() };
+                let heartbeat = NodeHeartbeat { node, leads, loads, ..NodeHeartbeat::default() };
                 self.remote.heartbeat(heartbeat).await.expect("heard");
             }
             sleep(Duration::from_secs(1)).await;
@@ -269,6 +280,19 @@ async fn a_step_that_fails_is_tried_again_later() {
     assert_eq!(jobs[0].error, "the disk of the target is slow");
     world.mover.broken.store(false, Ordering::SeqCst);
     world.pass(70, &[1, 2, 3]).await;
+    assert_eq!(world.replicas().await, [[1, 2, 3], [1, 2, 3]]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shard_that_cannot_be_split_gets_its_replicas() {
+    let mut world = World::new().await;
+    let version = Some(ClusterVersion::SELF_SHARDING.0.to_string());
+    world.cluster.member(1).put_setting("cluster_version".to_owned(), version).await.expect("set");
+    world.mover.is_large.store(true, Ordering::SeqCst);
+    world.join().await;
+    world.join().await;
+    world.pass(30, &[1, 2, 3]).await;
+    assert!(world.jobs().await.iter().any(|job| job.error.contains("no key")), "a split was tried first");
     assert_eq!(world.replicas().await, [[1, 2, 3], [1, 2, 3]]);
 }
 
