@@ -102,7 +102,8 @@ async fn run<W: Workloads>(seed: u64) -> Report {
         check::quiet(&cluster).await;
         return report(&cluster, operations);
     }
-    if chance(1, 3) {
+    let has_tiny_shards = chance(1, 3);
+    if has_tiny_shards {
         let small = |client: kv::Client| async move {
             let setting = Setting { name: SHARD_MAX_BYTES.to_owned(), value: Some("1".to_owned()) };
             client.meta().cluster().put_setting(setting).await
@@ -127,7 +128,8 @@ async fn run<W: Workloads>(seed: u64) -> Report {
     join_all(clients).await;
     repair::finish(&cluster).await;
     cluster.until("every node has started", || cluster.members().all(|machine| machine.layers().is_some())).await;
-    if seed % 16 == 1 {
+    // In the time that this takes, tiny shards would multiply until each row has one.
+    if seed % 16 == 1 && !has_tiny_shards {
         check::map_is_corrected(&cluster).await;
     }
     let operations = Box::pin(workloads.check(&cluster)).await;
