@@ -61,6 +61,36 @@ async fn sorts_and_groups_spill() {
 }
 
 #[tokio::test]
+async fn set_operations_and_distinct_on_spill() {
+    let (_process, client) = small_server().await;
+    // Each of the values from 1 to 20,000 comes once on the left, and those up to 5,000 twice; the right has the even ones.
+    let left =
+        format!("(SELECT v FROM {WIDE} w UNION ALL SELECT g || repeat('x', 1000) FROM generate_series(1, 5000) g)");
+    let right = "SELECT 2 * g || repeat('x', 1000) FROM generate_series(1, 30000) g";
+    for (operator, expected) in
+        [("EXCEPT", "10000"), ("EXCEPT ALL", "15000"), ("INTERSECT", "10000"), ("INTERSECT ALL", "10000")]
+    {
+        let query = format!("SELECT count(v) FROM ({left} {operator} {right}) s");
+        assert_eq!(row(&client, &query).await.as_deref(), Ok(expected), "{operator}");
+    }
+    let keyed = "SELECT lpad((g % 20000)::text, 1000, '0') v, g FROM generate_series(1, 30000) g";
+    let last = format!("SELECT DISTINCT ON (v) g % 20000 k, g FROM ({keyed}) s ORDER BY v, g DESC");
+    let numbered = format!("SELECT k, g, row_number() OVER () n FROM ({last}) s");
+    let query = format!("SELECT count(*), min(g), bool_and(n = k + 1) FROM ({numbered}) s");
+    assert_eq!(row(&client, &query).await.as_deref(), Ok("20000 10001 t"), "the rows keep their order");
+}
+
+#[tokio::test]
+async fn windows_and_with_queries_spill() {
+    let (_process, client) = small_server().await;
+    let totals = format!("SELECT k, v, sum(k) OVER (ORDER BY k) total FROM {WIDE} w OFFSET 0");
+    let query = format!("SELECT max(total), count(*) FILTER (WHERE v = k || repeat('x', 1000)) FROM ({totals}) s");
+    assert_eq!(row(&client, &query).await.as_deref(), Ok("180000000 18000"));
+    let query = format!("WITH w AS {WIDE} SELECT (SELECT sum(length(v)) FROM w), (SELECT left(max(v), 5) FROM w)");
+    assert_eq!(row(&client, &query).await.as_deref(), Ok("20088894 9xxxx"));
+}
+
+#[tokio::test]
 async fn what_cannot_spill_is_refused() {
     let (_process, client) = small_server().await;
     client.batch_execute(&format!("CREATE TABLE stored AS SELECT * FROM {WIDE} w")).await.expect("a table");

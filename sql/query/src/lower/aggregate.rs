@@ -31,7 +31,7 @@ use crate::{
     context::failed,
     explain::{Note, deparse, deparse_aggregate},
     lower::expr::{equal_as_they_are, literal},
-    operators::{Dedup, at_once},
+    operators::{SetOperation, at_once},
     scan::LARGE_ROWS,
 };
 
@@ -208,8 +208,8 @@ impl Lower<'_> {
         let schema = input.plan.schema();
         let exprs = self.exprs(&schema);
         let keys = on.iter().map(|expr| exprs.key(expr)).collect::<SqlResult<Vec<_>>>()?;
-        Ok(self
-            .above(input, Dedup { keys }, over, || Note::titled("Unique").detail(format!("Key: {}", list(on, over)))))
+        let unique = SetOperation::first_rows(Arc::clone(self.statement), keys);
+        Ok(self.above(input, unique, over, || Note::titled("Unique").detail(format!("Key: {}", list(on, over)))))
     }
 
     /// Keys of every column.

@@ -21,7 +21,7 @@ use types::Datum;
 use super::{Lower, Lowered, partitions, schema_of, single};
 use crate::{
     explain::{Note, deparse_keys},
-    operators::{Append, LimitTies, OperatorExec, SetOperation},
+    operators::{Append, LimitTies, OperatorExec, Rule, SetOperation},
     scan::ShardScanExec,
 };
 
@@ -144,7 +144,8 @@ impl Lower<'_> {
             }
         };
         let (left, right) = (side(left, &left_keys)?, side(right, &right_keys)?);
-        let operation = SetOperation { except, all, left_keys, right_keys };
+        let (statement, rule) = (Arc::clone(self.statement), Rule { except, all });
+        let operation = SetOperation { statement, rule, left_keys, right_keys: Some(right_keys) };
         let children = vec![left.plan, right.plan];
         let plan: Arc<dyn ExecutionPlan> = Arc::new(OperatorExec::new(operation, children, schema_of(output)));
         let note = self.note(|| {

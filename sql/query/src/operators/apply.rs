@@ -217,7 +217,7 @@ impl Run {
             let schema = Arc::new(arrow::datatypes::Schema::new(fields));
             batch = RecordBatch::try_new_with_options(schema, arrays, &options).map_err(|e| from_arrow(&e))?;
         }
-        super::dedup::relabel(batch, &self.schema)
+        super::keys::relabel(batch, &self.schema)
     }
 
     async fn column(&mut self, at: usize, column: &SubqueryColumn, batch: &RecordBatch) -> SqlResult<ArrayRef> {
@@ -289,7 +289,7 @@ impl Ask {
     /// Values compared with the subquery's rows, for each row of a batch.
     fn inputs(&self, batch: &RecordBatch) -> SqlResult<Vec<Vec<Datum>>> {
         let Self::Compare { inputs, input_types, .. } = self else { return Ok(Vec::new()) };
-        let arrays = super::dedup::evaluate(inputs, batch)?;
+        let arrays = super::keys::evaluate(inputs, batch)?;
         let columns = input_types.iter().zip(&arrays).map(|(oid, array)| Column::new(*oid, array.as_ref()));
         let columns = columns.collect::<SqlResult<Vec<_>>>()?;
         let row = |row| columns.iter().map(|column| column.datum(row)).collect::<SqlResult<Vec<_>>>();

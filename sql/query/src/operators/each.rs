@@ -11,7 +11,7 @@ use fragment::from_arrow;
 use futures::StreamExt;
 use sql_error::SqlResult;
 
-use super::{Inputs, Operator, dedup::evaluate, rows::batch};
+use super::{Inputs, Operator, keys::evaluate, rows::batch};
 use crate::context::failed;
 
 /// Rows for which a condition is true.

@@ -7,7 +7,7 @@ use sql_error::SqlResult;
 
 use super::{
     Inputs, Operator,
-    dedup::{RowKeys, row_keys},
+    keys::{RowKeys, row_keys},
 };
 use crate::context::failed;
 

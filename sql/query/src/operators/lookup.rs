@@ -28,7 +28,7 @@ use types::{Datum, Oid, SqlType, ordered::write_value as canonical_key};
 
 use super::{
     Inputs, Operator, Shared,
-    dedup::{evaluate, relabel},
+    keys::{evaluate, relabel},
 };
 use crate::{
     context::{Statement, failed},

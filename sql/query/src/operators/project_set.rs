@@ -15,7 +15,7 @@ use futures::StreamExt;
 use sql_error::SqlResult;
 use types::{Datum, Oid, SqlType};
 
-use super::{Inputs, Operator, dedup::evaluate, rows::batch};
+use super::{Inputs, Operator, keys::evaluate, rows::batch};
 use crate::context::{Statement, failed};
 
 /// A function call, lowered.

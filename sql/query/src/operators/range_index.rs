@@ -15,7 +15,7 @@ use datafusion::physical_expr::PhysicalExprRef;
 use fragment::from_arrow;
 use sql_error::SqlResult;
 
-use super::dedup::evaluate;
+use super::keys::evaluate;
 
 /// The rank of a row that no search finds.
 const ABSENT: u32 = u32::MAX;

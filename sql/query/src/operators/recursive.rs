@@ -16,7 +16,7 @@ use sql_error::SqlResult;
 
 use super::{
     Inputs, Operator, Shared,
-    dedup::{SeenKeys, relabel},
+    keys::{SeenKeys, relabel},
     materialize::{Kept, RUNS_BEFORE},
 };
 use crate::{

@@ -17,7 +17,7 @@ use types::{Datum, Oid};
 
 use super::{
     Inputs, Operator, Subplan,
-    dedup::{evaluate, relabel},
+    keys::{evaluate, relabel},
     run_ahead,
 };
 use crate::context::{Statement, failed};

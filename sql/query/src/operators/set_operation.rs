@@ -1,77 +1,70 @@
-//! INTERSECT and EXCEPT, with and without ALL.
+//! INTERSECT and EXCEPT, with and without ALL, and DISTINCT ON: an EXCEPT by a key, with nothing on its right.
 //!
-//! The right side is counted by row; then each left row decides by the count that is left.
+//! The right side is counted by key; then each left row decides by the count that is left. Rows keep their order.
 
-use ahash::AHashMap;
-use arrow::{array::BooleanArray, compute::filter_record_batch, record_batch::RecordBatch, row::RowConverter};
-use datafusion::{
-    execution::{SendableRecordBatchStream, memory_pool::MemoryReservation},
-    physical_expr::PhysicalExprRef,
-};
-use fragment::from_arrow;
-use futures::StreamExt;
+use std::sync::Arc;
+
+use arrow::{datatypes::SchemaRef, record_batch::RecordBatch, row::RowConverter};
+use datafusion::{execution::SendableRecordBatchStream, physical_expr::PhysicalExprRef};
+use futures::{StreamExt, stream::Fuse};
 use sql_error::SqlResult;
 
 use super::{
     Inputs, Operator,
-    dedup::{KEY_OVERHEAD, relabel, row_keys},
+    key_counts::{CountFilter, Rule},
+    keys::{relabel, row_keys},
 };
-use crate::context::failed;
+use crate::context::{Statement, failed};
 
-/// INTERSECT or EXCEPT of two inputs of the same types.
+/// Filters its first input by the keys of the second, if it has one.
 #[derive(Debug)]
 pub(crate) struct SetOperation {
-    pub(crate) except: bool,
-    pub all: bool,
-    /// Keys of all columns, on either side.
+    pub(crate) statement: Arc<Statement>,
+    pub(crate) rule: Rule,
+    /// Keys of the same types.
     pub(crate) left_keys: Vec<PhysicalExprRef>,
-    pub(crate) right_keys: Vec<PhysicalExprRef>,
-}
-
-/// Rows of the right side that stand against left rows.
-struct Counts {
-    except: bool,
-    all: bool,
-    counts: AHashMap<Box<[u8]>, u64>,
-    memory: MemoryReservation,
-    converter: Option<RowConverter>,
+    pub(crate) right_keys: Option<Vec<PhysicalExprRef>>,
 }
 
 struct State {
-    left: SendableRecordBatchStream,
-    /// Taken when it has been counted.
-    right: Option<SendableRecordBatchStream>,
+    left: Fuse<SendableRecordBatchStream>,
     left_keys: Vec<PhysicalExprRef>,
-    right_keys: Vec<PhysicalExprRef>,
-    schema: arrow::datatypes::SchemaRef,
-    counts: Counts,
+    /// Taken when it has been counted.
+    right: Option<(SendableRecordBatchStream, Vec<PhysicalExprRef>)>,
+    schema: SchemaRef,
+    converter: Option<RowConverter>,
+    filter: CountFilter,
+}
+
+impl SetOperation {
+    /// Keeps the first row of each key.
+    pub(crate) fn first_rows(statement: Arc<Statement>, keys: Vec<PhysicalExprRef>) -> Self {
+        Self { statement, rule: Rule { except: true, all: false }, left_keys: keys, right_keys: None }
+    }
 }
 
 impl Operator for SetOperation {
     fn name(&self) -> &'static str {
-        if self.except { "Except" } else { "Intersect" }
+        match self.right_keys {
+            None => "Unique",
+            Some(_) if self.rule.except => "Except",
+            Some(_) => "Intersect",
+        }
     }
 
     fn open(&self, mut inputs: Inputs) -> SqlResult<SendableRecordBatchStream> {
-        let right = inputs.streams.pop();
-        let counts = Counts {
-            except: self.except,
-            all: self.all,
-            counts: AHashMap::new(),
-            memory: inputs.reservation(),
-            converter: None,
-        };
+        let right = self.right_keys.clone().and_then(|keys| Some((inputs.streams.pop()?, keys)));
         let state = State {
-            left: inputs.single(),
-            right,
+            left: inputs.single().fuse(),
             left_keys: self.left_keys.clone(),
-            right_keys: self.right_keys.clone(),
-            schema: inputs.schema.clone(),
-            counts,
+            right,
+            schema: Arc::clone(&inputs.schema),
+            converter: None,
+            filter: CountFilter::new(self.rule, self.name(), &inputs.task, &self.statement.queries.spill_directory),
         };
         let batches = futures::stream::try_unfold(state, |mut state| async move {
-            let batch = state.next().await?;
-            Ok(batch.map(|batch| (batch, state)))
+            let Some(batch) = state.next().await? else { return Ok(None) };
+            Ok(Some((relabel(batch, &state.schema)?, state)))
         });
         Ok(inputs.answer(batches))
     }
@@ -79,66 +72,16 @@ impl Operator for SetOperation {
 
 impl State {
     async fn next(&mut self) -> SqlResult<Option<RecordBatch>> {
-        if let Some(mut right) = self.right.take() {
-            while let Some(batch) = right.next().await {
-                self.counts.add(&self.right_keys, &batch.map_err(failed)?)?;
+        if let Some((mut right, keys)) = self.right.take() {
+            while let Some(batch) = right.next().await.transpose().map_err(failed)? {
+                self.filter.count(&row_keys(&keys, &batch, &mut self.converter)?, batch.num_rows())?;
             }
         }
-        let Some(batch) = self.left.next().await else { return Ok(None) };
-        let batch = self.counts.pass(&self.left_keys, &batch.map_err(failed)?)?;
-        relabel(batch, &self.schema).map(Some)
-    }
-}
-
-impl Counts {
-    fn add(&mut self, keys: &[PhysicalExprRef], batch: &RecordBatch) -> SqlResult<()> {
-        let keys = row_keys(keys, batch, &mut self.converter)?;
-        let mut bytes = 0;
-        for row in 0..batch.num_rows() {
-            let key = keys.row(row);
-            match self.counts.get_mut(key) {
-                Some(count) => *count += 1,
-                None => {
-                    bytes += key.len() + KEY_OVERHEAD;
-                    self.counts.insert(key.into(), 1);
-                }
+        while let Some(batch) = self.left.next().await.transpose().map_err(failed)? {
+            if let Some(rows) = self.filter.offer(&row_keys(&self.left_keys, &batch, &mut self.converter)?, batch)? {
+                return Ok(Some(rows));
             }
         }
-        self.memory.try_grow(bytes).map_err(failed)
-    }
-
-    /// The left rows that are in the result.
-    fn pass(&mut self, keys: &[PhysicalExprRef], batch: &RecordBatch) -> SqlResult<RecordBatch> {
-        let keys = row_keys(keys, batch, &mut self.converter)?;
-        let mut bytes = 0;
-        let mut kept = Vec::with_capacity(batch.num_rows());
-        for row in 0..batch.num_rows() {
-            kept.push(self.passes(keys.row(row), &mut bytes));
-        }
-        self.memory.try_grow(bytes).map_err(failed)?;
-        filter_record_batch(batch, &BooleanArray::from(kept)).map_err(|error| from_arrow(&error))
-    }
-
-    fn passes(&mut self, key: &[u8], bytes: &mut usize) -> bool {
-        match (self.except, self.all, self.counts.get_mut(key)) {
-            // Every right row takes one left row away.
-            (true, true, Some(count)) if *count > 0 => {
-                *count -= 1;
-                false
-            }
-            (true, true, _) => true,
-            // A row that was given out once counts as present from then on.
-            (true, false, Some(_)) => false,
-            (true, false, None) => {
-                *bytes += key.len() + KEY_OVERHEAD;
-                self.counts.insert(key.into(), 1);
-                true
-            }
-            (false, all, Some(count)) if *count > 0 => {
-                *count = if all { *count - 1 } else { 0 };
-                true
-            }
-            (false, _, _) => false,
-        }
+        self.filter.next_deferred()
     }
 }

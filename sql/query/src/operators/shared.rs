@@ -6,28 +6,30 @@ use std::{fmt, sync::Arc};
 
 use arrow::record_batch::RecordBatch;
 use datafusion::{
-    execution::{
-        SendableRecordBatchStream, TaskContext,
-        memory_pool::{MemoryConsumer, MemoryReservation},
-    },
+    execution::{SendableRecordBatchStream, TaskContext},
     physical_plan::{ExecutionPlan, execute_stream},
 };
 use futures::StreamExt;
 use sql_error::SqlResult;
 use tokio::sync::Mutex;
 
-use super::{Inputs, Operator, dedup::relabel};
-use crate::context::failed;
+use super::{Inputs, Operator, keys::relabel};
+use crate::{
+    context::{Statement, failed},
+    spill::BatchStore,
+};
 
 /// Rows that several readers share.
-pub(crate) struct Shared {
-    state: Mutex<State>,
+pub(crate) struct Shared(Rows);
+
+enum Rows {
+    Ready(Vec<RecordBatch>),
+    Computed(Box<Mutex<Computed>>),
 }
 
-struct State {
-    batches: Vec<RecordBatch>,
+struct Computed {
+    batches: BatchStore,
     source: Source,
-    memory: Option<MemoryReservation>,
 }
 
 enum Source {
@@ -44,39 +46,43 @@ impl fmt::Debug for Shared {
 
 impl Shared {
     /// Rows of a plan, computed when they are asked for.
-    pub(crate) fn planned(plan: Arc<dyn ExecutionPlan>, task: Arc<TaskContext>) -> Self {
-        let memory = MemoryConsumer::new("Materialize").register(task.memory_pool());
-        let state = State { batches: Vec::new(), source: Source::Planned(plan, task), memory: Some(memory) };
-        Self { state: Mutex::new(state) }
+    pub(crate) fn planned(plan: Arc<dyn ExecutionPlan>, statement: &Statement) -> Self {
+        let task = statement.task();
+        let batches = BatchStore::new("Materialize", &task, &statement.queries.spill_directory);
+        Self(Rows::Computed(Box::new(Mutex::new(Computed { batches, source: Source::Planned(plan, task) }))))
     }
 
     /// Rows that are there.
     pub(crate) fn ready(batches: Vec<RecordBatch>) -> Self {
-        let state = State { batches, source: Source::Ended, memory: None };
-        Self { state: Mutex::new(state) }
+        Self(Rows::Ready(batches))
     }
 
     /// The batch at a position; `None` behind the last one.
     async fn batch(&self, at: usize) -> SqlResult<Option<RecordBatch>> {
-        let mut state = self.state.lock().await;
-        while state.batches.len() <= at {
-            if let Source::Planned(plan, task) = &state.source {
-                let stream = execute_stream(Arc::clone(plan), Arc::clone(task)).map_err(failed)?;
-                state.source = Source::Running(stream);
-            }
-            let Source::Running(stream) = &mut state.source else { return Ok(None) };
-            match stream.next().await {
-                None => state.source = Source::Ended,
-                Some(batch) => {
-                    let batch = batch.map_err(failed)?;
-                    if let Some(memory) = &state.memory {
-                        memory.try_grow(batch.get_array_memory_size()).map_err(failed)?;
-                    }
-                    state.batches.push(batch);
-                }
-            }
+        match &self.0 {
+            Rows::Ready(batches) => Ok(batches.get(at).cloned()),
+            Rows::Computed(computed) => computed.lock().await.batch(at).await,
         }
-        Ok(Some(state.batches[at].clone()))
+    }
+}
+
+impl Computed {
+    /// Readers ask for the batches in order.
+    async fn batch(&mut self, at: usize) -> SqlResult<Option<RecordBatch>> {
+        assert!(at <= self.batches.len(), "no batch is skipped");
+        if at < self.batches.len() {
+            return self.batches.get(at);
+        }
+        if let Source::Planned(plan, task) = &self.source {
+            self.source = Source::Running(execute_stream(Arc::clone(plan), Arc::clone(task)).map_err(failed)?);
+        }
+        let Source::Running(stream) = &mut self.source else { return Ok(None) };
+        let batch = stream.next().await.transpose().map_err(failed)?;
+        match &batch {
+            None => self.source = Source::Ended,
+            Some(batch) => self.batches.push(batch.clone())?,
+        }
+        Ok(batch)
     }
 }
 

@@ -239,7 +239,7 @@ impl Physical<'_> {
         let mut notes = Vec::new();
         for (id, query) in ids.iter().zip(queries) {
             let Lowered { plan, note } = self.plan(query, &scope)?;
-            scope = scope.with(*id, Arc::new(Shared::planned(single(plan), self.lower.statement.task())));
+            scope = scope.with(*id, Arc::new(Shared::planned(single(plan), self.lower.statement)));
             notes.push(note.labelled("CTE"));
         }
         let mut lowered = self.plan(body, &scope)?;

@@ -3,6 +3,7 @@
 //! # Invariant
 //! Items leave in the order in which they came: those of `head`, then the file's blocks, then `tail`.
 
+mod batches;
 mod encoding;
 
 use std::{
@@ -16,6 +17,7 @@ use encryption::File;
 use governor::TempFileSize;
 use sql_error::{SqlError, SqlResult, SqlState};
 
+pub(crate) use self::batches::BatchStore;
 pub use self::encoding::Spill;
 use crate::QueryEngine;
 

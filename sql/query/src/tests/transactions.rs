@@ -130,7 +130,7 @@ async fn serializable_transactions_fail_when_what_they_read_has_changed() {
 async fn too_little_memory_is_an_error_or_goes_to_disk() {
     let mut fixture = Fixture::with_memory(16 << 20).await;
     let error = fixture
-        .execute("WITH x AS MATERIALIZED (SELECT g, repeat('x', 500) AS s FROM generate_series(1, 50000) g) SELECT count(a.s) FROM x a, x b WHERE a.g = b.g")
+        .execute("SELECT cardinality(ARRAY(SELECT g || repeat('x', 500) FROM generate_series(1, 50000) g))")
         .await
         .expect_err("it is too much");
     assert_eq!(error.state(), SqlState::OutOfMemory);

@@ -10,7 +10,7 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, SqlType, compare};
 
 use super::{Bound, Frame, RangeOrder, partition::Partition};
-use crate::operators::dedup::evaluate;
+use crate::operators::keys::evaluate;
 
 /// Frames of a partition's rows.
 pub(super) struct Frames<'a> {

@@ -1,37 +1,41 @@
 //! Window functions over rows that come sorted by partition and order.
 //!
 //! Whole partitions are collected, a batch of them or one large one, and go on with one more column for each call.
-//! Memory for a partition is accounted; beyond the limit the statement fails with 53200.
+//! The rows of a large partition spill. What the calls read and compute stays in memory; beyond the limit the statement fails with 53200.
 
 mod builtin;
+mod collected;
 mod frame;
 mod kernels;
 mod moving;
 mod own;
 mod partition;
 
-use std::sync::Arc;
+use std::{collections::HashSet, sync::Arc};
 
-use arrow::{
-    array::ArrayRef, compute::concat_batches, datatypes::SchemaRef, record_batch::RecordBatch, row::RowConverter,
-};
+use arrow::{array::ArrayRef, datatypes::SchemaRef, record_batch::RecordBatch, row::RowConverter};
 use datafusion::{
-    execution::{SendableRecordBatchStream, memory_pool::MemoryReservation},
-    physical_expr::PhysicalExprRef,
+    execution::SendableRecordBatchStream,
+    physical_expr::{PhysicalExprRef, utils::collect_columns},
 };
-use fragment::{ColumnBuilder, from_arrow};
-use futures::StreamExt;
+use fragment::ColumnBuilder;
+use futures::{StreamExt, stream::Fuse};
 use plan::{FrameExclusion, FrameUnit, WindowFunction};
 use sql_error::SqlResult;
 use types::{Datum, SqlType};
 
-use self::partition::{Partition, Peers};
+use self::{
+    collected::Collected,
+    partition::{Partition, Peers},
+};
 use super::{
     Inputs, Operator,
-    dedup::{evaluate, row_keys},
-    rows::batch,
+    keys::{evaluate, row_keys},
 };
-use crate::context::{Statement, failed};
+use crate::{
+    context::{Statement, failed},
+    spill::BatchStore,
+};
 
 /// Window calls that share partitioning and order.
 #[derive(Debug)]
@@ -87,23 +91,28 @@ pub(crate) struct RangeOrder {
 }
 
 struct Run {
-    input: SendableRecordBatchStream,
+    input: Fuse<SendableRecordBatchStream>,
     statement: Arc<Statement>,
     partition_by: Vec<PhysicalExprRef>,
     order_by: Vec<PhysicalExprRef>,
     calls: Arc<Vec<WindowColumn>>,
     schema: SchemaRef,
-    size: usize,
-    memory: MemoryReservation,
     converter: Option<RowConverter>,
-    /// Rows that are not computed yet, where their partitions start, and the key of the last.
-    collected: Vec<RecordBatch>,
-    collected_rows: usize,
+    /// Rows that are not given out yet, where their partitions start, and the key of the last.
+    collected: Collected,
     starts: Vec<usize>,
     key: Vec<u8>,
-    /// Finished output.
-    ready: std::collections::VecDeque<RecordBatch>,
-    ended: bool,
+    /// The beginning of the partition after them.
+    following: Option<RecordBatch>,
+}
+
+impl Window {
+    /// The columns that the calls are computed from.
+    fn operands(&self) -> HashSet<usize> {
+        let ranges = self.calls.iter().filter_map(|call| Some(&call.frame.range.as_ref()?.value));
+        let exprs = self.calls.iter().flat_map(|call| call.args.iter().chain(&call.filter));
+        exprs.chain(ranges).chain(&self.order_by).flat_map(collect_columns).map(|column| column.index()).collect()
+    }
 }
 
 impl Operator for Window {
@@ -112,22 +121,20 @@ impl Operator for Window {
     }
 
     fn open(&self, mut inputs: Inputs) -> SqlResult<SendableRecordBatchStream> {
+        let input = inputs.single();
+        let rows = BatchStore::new(self.name(), &inputs.task, &self.statement.queries.spill_directory);
         let run = Run {
-            input: inputs.single(),
+            collected: Collected::new(rows, &input.schema(), &self.operands(), inputs.reservation()),
+            input: input.fuse(),
             statement: Arc::clone(&self.statement),
             partition_by: self.partition_by.clone(),
             order_by: self.order_by.clone(),
             calls: Arc::clone(&self.calls),
             schema: Arc::clone(&inputs.schema),
-            size: inputs.batch_rows(),
-            memory: inputs.reservation(),
             converter: None,
-            collected: Vec::new(),
-            collected_rows: 0,
             starts: Vec::new(),
             key: Vec::new(),
-            ready: Default::default(),
-            ended: false,
+            following: None,
         };
         let batches = futures::stream::try_unfold(run, |mut run| async move {
             let batch = run.next().await?;
@@ -140,17 +147,17 @@ impl Operator for Window {
 impl Run {
     async fn next(&mut self) -> SqlResult<Option<RecordBatch>> {
         loop {
-            if let Some(batch) = self.ready.pop_front() {
+            if let Some(batch) = self.collected.next_output(&self.schema)? {
                 return Ok(Some(batch));
             }
-            if self.ended {
-                return Ok(None);
+            if let Some(rows) = self.following.take() {
+                self.collected.push(rows)?;
             }
             match self.input.next().await {
-                Some(batch) => self.take(&batch.map_err(failed)?).await?,
+                Some(batch) => self.take(batch.map_err(failed)?).await?,
+                None if self.collected.is_empty() => return Ok(None),
                 None => {
-                    self.ended = true;
-                    self.starts.push(self.collected_rows);
+                    self.starts.push(self.collected.len());
                     self.finish().await?;
                 }
             }
@@ -158,52 +165,38 @@ impl Run {
     }
 
     /// Divides a batch by partition.
-    async fn take(&mut self, batch: &RecordBatch) -> SqlResult<()> {
-        let keys = row_keys(&self.partition_by, batch, &mut self.converter)?;
+    async fn take(&mut self, batch: RecordBatch) -> SqlResult<()> {
+        let keys = row_keys(&self.partition_by, &batch, &mut self.converter)?;
         let mut last_start = None;
         for row in 0..batch.num_rows() {
             let key = keys.row(row);
             if self.starts.is_empty() || *key != self.key {
-                self.starts.push(self.collected_rows + row);
+                self.starts.push(self.collected.len() + row);
                 key.clone_into(&mut self.key);
                 last_start = Some(row);
             }
         }
-        let Some(start) = last_start else { return self.collect(batch.clone()) };
+        let Some(start) = last_start else { return self.collected.push(batch) };
         // The last partition may go on in the next batch.
-        self.collect(batch.slice(0, start))?;
-        self.finish().await?;
-        self.collect(batch.slice(start, batch.num_rows() - start))
-    }
-
-    fn collect(&mut self, rows: RecordBatch) -> SqlResult<()> {
-        if rows.num_rows() > 0 {
-            // Slices share their batch: what counts is the part they show.
-            self.memory.try_grow(slice_bytes(&rows)).map_err(failed)?;
-            self.collected_rows += rows.num_rows();
-            self.collected.push(rows);
-        }
-        Ok(())
+        self.collected.push(batch.slice(0, start))?;
+        self.following = Some(batch.slice(start, batch.num_rows() - start));
+        self.finish().await
     }
 
     /// Computes the collected partitions. The last of the starts is their end.
     async fn finish(&mut self) -> SqlResult<()> {
-        let Some(first) = self.collected.first() else { return Ok(()) };
-        let rows = concat_batches(&first.schema(), &self.collected).map_err(|error| from_arrow(&error))?;
-        self.collected.clear();
-        self.collected_rows = 0;
+        if self.collected.is_empty() {
+            return Ok(());
+        }
+        let rows = self.collected.take_operands()?;
         let peers =
             Peers::new(&row_keys(&self.order_by, &rows, &mut None)?, &std::mem::replace(&mut self.starts, vec![0]));
         let partitions = peers.partitions();
-        let mut columns: Vec<ArrayRef> = rows.columns().to_vec();
+        let mut values = Vec::with_capacity(self.calls.len());
         for call in self.calls.iter() {
-            columns.push(call.compute(&self.statement, &rows, &partitions).await?);
+            values.push(call.compute(&self.statement, &rows, &partitions).await?);
         }
-        let whole = batch(&self.schema, columns, rows.num_rows())?;
-        for start in (0..whole.num_rows()).step_by(self.size) {
-            self.ready.push_back(whole.slice(start, self.size.min(whole.num_rows() - start)));
-        }
-        self.memory.free();
+        self.collected.complete(values);
         Ok(())
     }
 }
@@ -233,9 +226,4 @@ impl WindowColumn {
         }
         Ok(builder.finish())
     }
-}
-
-fn slice_bytes(rows: &RecordBatch) -> usize {
-    let bytes = |column: &ArrayRef| column.to_data().get_slice_memory_size().unwrap_or_default();
-    rows.columns().iter().map(bytes).sum()
 }

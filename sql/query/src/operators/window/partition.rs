@@ -9,7 +9,7 @@ use plan::WindowFunction;
 use sql_error::{SqlError, SqlResult};
 
 use super::{WindowColumn, frame::Frames, moving::Aggregation};
-use crate::operators::dedup::RowKeys;
+use crate::operators::keys::RowKeys;
 
 /// Rows of a partition by peer group: rows that are equal in ORDER BY.
 pub(super) struct Partition<'p> {

@@ -1,4 +1,4 @@
-//! DISTINCT ON, and DISTINCT over sorted rows: the first row of each key, in input order.
+//! Keys of rows, as bytes that operators hash and compare.
 
 use std::sync::Arc;
 
@@ -9,39 +9,14 @@ use arrow::{
     record_batch::RecordBatch,
     row::{RowConverter, SortField},
 };
-use datafusion::{
-    execution::{SendableRecordBatchStream, memory_pool::MemoryReservation},
-    physical_expr::PhysicalExprRef,
-};
+use datafusion::{execution::memory_pool::MemoryReservation, physical_expr::PhysicalExprRef};
 use fragment::from_arrow;
-use futures::StreamExt;
 use sql_error::SqlResult;
 
-use super::{Inputs, Operator};
 use crate::context::failed;
 
 /// Bytes that a kept key needs besides its own.
 pub(super) const KEY_OVERHEAD: usize = 48;
-
-/// Keeps the first row of each key.
-#[derive(Debug)]
-pub(crate) struct Dedup {
-    /// The key.
-    pub keys: Vec<PhysicalExprRef>,
-}
-
-impl Operator for Dedup {
-    fn name(&self) -> &'static str {
-        "Unique"
-    }
-
-    fn open(&self, mut inputs: Inputs) -> SqlResult<SendableRecordBatchStream> {
-        let input = inputs.single();
-        let mut seen = SeenKeys::new(self.keys.clone(), inputs.reservation());
-        let batches = input.map(move |batch| seen.keep_new(&batch.map_err(failed)?));
-        Ok(inputs.answer(batches))
-    }
-}
 
 /// Keys of rows seen so far.
 pub(super) struct SeenKeys {
