@@ -312,6 +312,9 @@ fn check_offset(offset: &Expr, unit: FrameUnit) -> SqlResult<()> {
         () if reads(Some(CallKind::Aggregate)) => {
             (SqlState::GroupingError, format!("aggregate functions are not allowed in window {mode}"))
         }
+        () if reads(Some(CallKind::Grouping)) => {
+            (SqlState::GroupingError, format!("grouping operations are not allowed in window {mode}"))
+        }
         () if calls_set(offset) => {
             (SqlState::FeatureNotSupported, "set-returning functions are not allowed in window definitions".to_owned())
         }

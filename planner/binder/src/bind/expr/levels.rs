@@ -61,7 +61,7 @@ pub(super) fn collect_grouping(mut args: Vec<Expr>, scope: &Scope<'_>) -> SqlRes
     let levels = level(args.iter()).unwrap_or(0);
     let owner = owner(scope, levels)?;
     let clause = owner.clause.get();
-    if !matches!(clause, Clause::SelectList | Clause::Having | Clause::OrderBy) {
+    if check_place(clause).is_err() {
         let message = format!("grouping operations are not allowed in {}", clause.name());
         return Err(SqlError::new(SqlState::GroupingError, message));
     }
