@@ -254,6 +254,9 @@ fn decode_scan(buf: &[u8]) -> SqlResult<ScanSpec> {
 fn encode_scalar(function: &PgScalar) -> SqlResult<wire::Scalar> {
     let none = Vec::new;
     let (kind, key, flag, details) = match function.operation() {
+        Operation::Call(call) if functions::function_by_key(&call.key()).is_none() => {
+            return Err(SqlError::unsupported("a function that no key names inside a fragment"));
+        }
         Operation::Call(call) => (ScalarKind::Call, call.key(), false, none()),
         Operation::Cast(context) => (ScalarKind::Cast, String::new(), false, vec![*context as u32]),
         Operation::FlooredQuotient => (ScalarKind::FlooredQuotient, String::new(), false, none()),

@@ -50,6 +50,7 @@ pub use definition::{constraint_definition, expression_text, view_text};
 pub(crate) use describe::DESCRIBE;
 pub use domain::domain_check;
 pub(crate) use extreme::EXTREME;
+pub use extreme::extreme_of;
 pub(crate) use files::FILES;
 pub use index_definition::temporal_key;
 pub use index_definition::{index_definition, index_key_text};

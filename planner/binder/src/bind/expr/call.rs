@@ -430,7 +430,7 @@ impl Binder<'_> {
         // There must be an order.
         functions::resolve_operator("<", Some(plain), plain)?;
         let found = functions::resolve_function(name, &vec![plain; args.len()])?;
-        Ok(Expr::Call { function: found.function, args, sql_type })
+        Ok(Expr::Call { function: functions::extreme_of(name, plain.oid).unwrap_or(found.function), args, sql_type })
     }
 
     fn grouping(&mut self, args: Vec<&ast::Expr>, scope: &Scope<'_>) -> SqlResult<Expr> {
