@@ -3,11 +3,10 @@
 use std::sync::Arc;
 
 use datafusion::physical_plan::{ExecutionPlan, sorts::sort_preserving_merge::SortPreservingMergeExec};
-use functions::EvalContext;
 use optimizer::{expr::sql_type, ir::Column};
 use plan::{Expr, FrameBound, FrameUnit, SortKey, WindowCall, WindowFrame};
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::{Datum, Interval, Numeric, compare::compare};
+use types::{Datum, Interval, Numeric, Oid, compare::compare};
 
 use super::{Exprs, Lower, Lowered, schema_of, single};
 use crate::{
@@ -61,7 +60,7 @@ impl Lower<'_> {
         let schema = sorted.plan.schema();
         let exprs = self.exprs(&schema);
         let key = |expr: &Expr| exprs.key(expr);
-        let lowered = calls.iter().map(|call| window_column(call, &exprs, &self.statement.eval));
+        let lowered = calls.iter().map(|call| window_column(call, &exprs));
         let operator = Window {
             statement: Arc::clone(self.statement),
             partition_by: first.partition_by.iter().map(key).collect::<SqlResult<_>>()?,
@@ -105,20 +104,21 @@ fn ascending(expr: Expr) -> SortKey {
     SortKey { expr, descending: false, nulls_first: false }
 }
 
-fn window_column(call: &WindowCall, exprs: &Exprs<'_>, eval: &EvalContext) -> SqlResult<WindowColumn> {
+fn window_column(call: &WindowCall, exprs: &Exprs<'_>) -> SqlResult<WindowColumn> {
     Ok(WindowColumn {
         function: call.function.clone(),
         args: exprs.lower_all(&call.args)?,
         arg_types: call.args.iter().map(sql_type).collect(),
         filter: call.filter.as_ref().map(|filter| exprs.lower(filter)).transpose()?,
-        frame: frame(&call.frame, &call.order_by, exprs, eval)?,
+        frame: frame(&call.frame, &call.order_by, exprs)?,
         sql_type: call.sql_type,
     })
 }
 
-fn frame(frame: &WindowFrame, order_by: &[SortKey], exprs: &Exprs<'_>, eval: &EvalContext) -> SqlResult<Frame> {
-    let start = bound(&frame.start, "starting", exprs, eval)?;
-    let end = bound(&frame.end, "ending", exprs, eval)?;
+fn frame(frame: &WindowFrame, order_by: &[SortKey], exprs: &Exprs<'_>) -> SqlResult<Frame> {
+    let is_of_times = matches!(order_by, [key] if matches!(sql_type(&key.expr).oid, Oid::TIME | Oid::TIMETZ));
+    let start = bound(&frame.start, "starting", exprs, is_of_times)?;
+    let end = bound(&frame.end, "ending", exprs, is_of_times)?;
     let has_offset = |bound: &Bound| matches!(bound, Bound::Preceding(..) | Bound::Following(..));
     let range = match order_by {
         [key] if frame.unit == FrameUnit::Range && (has_offset(&start) || has_offset(&end)) => Some(RangeOrder {
@@ -132,18 +132,24 @@ fn frame(frame: &WindowFrame, order_by: &[SortKey], exprs: &Exprs<'_>, eval: &Ev
     Ok(Frame { unit: frame.unit, start, end, range, exclusion: frame.exclusion })
 }
 
-fn bound(bound: &FrameBound, which: &str, exprs: &Exprs<'_>, eval: &EvalContext) -> SqlResult<Bound> {
+fn bound(bound: &FrameBound, which: &str, exprs: &Exprs<'_>, is_of_times: bool) -> SqlResult<Bound> {
     Ok(match bound {
         FrameBound::UnboundedPreceding => Bound::UnboundedPreceding,
         FrameBound::CurrentRow => Bound::CurrentRow,
         FrameBound::UnboundedFollowing => Bound::UnboundedFollowing,
-        FrameBound::Preceding(expr) => Bound::Preceding(offset(expr, which, exprs, eval)?, sql_type(expr)),
-        FrameBound::Following(expr) => Bound::Following(offset(expr, which, exprs, eval)?, sql_type(expr)),
+        FrameBound::Preceding(expr) => Bound::Preceding(offset(expr, which, exprs, is_of_times)?, sql_type(expr)),
+        FrameBound::Following(expr) => Bound::Following(offset(expr, which, exprs, is_of_times)?, sql_type(expr)),
     })
 }
 
-fn offset(expr: &Expr, which: &str, exprs: &Exprs<'_>, _: &EvalContext) -> SqlResult<Datum> {
-    let value = exprs.evaluate(expr)?;
+fn offset(expr: &Expr, which: &str, exprs: &Exprs<'_>, is_of_times: bool) -> SqlResult<Datum> {
+    let value = match exprs.evaluate(expr)? {
+        // Months and days say nothing of times of day.
+        Datum::Interval(Interval { micros, .. }) if is_of_times => {
+            Datum::Interval(Interval { micros, ..Interval::default() })
+        }
+        value => value,
+    };
     if value.is_null() {
         let message = format!("frame {which} offset must not be null");
         return Err(SqlError::new(SqlState::NullValueNotAllowed, message));

@@ -7,7 +7,7 @@ use fragment::Column;
 use functions::{EvalContext, Function, resolve_operator};
 use plan::{FrameExclusion, FrameUnit};
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::{Datum, SqlType, compare};
+use types::{Datum, SqlType, compare, datetime::DAY_MICROS};
 
 use super::{Bound, Frame, RangeOrder, partition::Partition};
 use crate::operators::keys::evaluate;
@@ -143,7 +143,8 @@ impl Values<'_> {
         let symbol = if smaller { "-" } else { "+" };
         let resolve = || Ok(resolve_operator(symbol, Some(self.order.sql_type), offset_type)?.function);
         let function = self.order.operators[usize::from(start)].get_or_init(resolve).clone()?;
-        let limit = match apply(function, frames.eval, &self.values[row], offset) {
+        let limit = time_limit(&self.values[row], offset, smaller);
+        let limit = match limit.map_or_else(|| apply(function, frames.eval, &self.values[row], offset), Ok) {
             Ok(limit) => limit,
             // Beyond the type's range: beyond every value.
             Err(error) if out_of_range(error.state()) => {
@@ -172,6 +173,18 @@ impl Values<'_> {
 
 fn apply(function: &Function, eval: &EvalContext, value: &Datum, offset: &Datum) -> SqlResult<Datum> {
     function.call(eval, &[value.clone(), offset.clone()])
+}
+
+/// A time of day moved by the hours of an interval. Unlike the operators it goes on past midnight, where no value lies.
+fn time_limit(value: &Datum, offset: &Datum, is_earlier: bool) -> Option<Datum> {
+    let Datum::Interval(offset) = offset else { return None };
+    // No two times are farther apart, whatever their zones.
+    let distance = offset.micros.min(3 * DAY_MICROS) * if is_earlier { -1 } else { 1 };
+    match value {
+        Datum::Time(micros) => Some(Datum::Time(micros + distance)),
+        Datum::TimeTz(micros, west) => Some(Datum::TimeTz(micros + distance, *west)),
+        _ => None,
+    }
 }
 
 fn out_of_range(state: SqlState) -> bool {
