@@ -72,6 +72,21 @@ def test_work_at_home_stays_there(nodes, text, budget, rows):
         assert await_trips(connection, text, budget) == rows
 
 
+def test_a_foreign_key_with_the_region_is_checked_at_home(nodes):
+    eu, parts = nodes[0], {"shops": "", "orders": ", FOREIGN KEY (region, parent) REFERENCES shops ON DELETE CASCADE"}
+    for table, key in parts.items():
+        columns = f"region text, id int, parent int, PRIMARY KEY (region, id){key}"
+        eu.sql(f"CREATE TABLE {table} ({columns}) PARTITION BY LIST (region)")
+        for node, name in zip(nodes[:2], REGIONS, strict=False):
+            eu.sql(f"CREATE TABLE {table}_{name} PARTITION OF {table} FOR VALUES IN ('{name}') WITH ({within(name)})")
+            await_shard(eu, f"'{table}_{name}', '{name}', 1", f"replicas = '{{{node.number()}}}'")
+    inserts = "; ".join(f"INSERT INTO {table} VALUES ('us', 1, 1)" for table in parts)
+    with nodes[1].connect() as connection:
+        await_trips(connection, f"BEGIN; {inserts}; DELETE FROM shops WHERE region = 'us' AND id = 1; COMMIT", 1)
+        assert connection.execute("SELECT count(*) FROM orders").fetchall() == [(0,)]
+        connection.execute("DROP TABLE orders, shops")
+
+
 def test_no_way_of_reading_misses_a_commit_of_another_region(nodes):
     far, upsert = "SELECT max(n) FROM visits_ap", "ON CONFLICT (region, id) DO UPDATE"
     nodes[0].sql(f"CREATE FUNCTION far() RETURNS int STABLE LANGUAGE plpgsql AS 'BEGIN RETURN ({far}); END'")

@@ -44,6 +44,8 @@ pub struct ForeignKey {
     defined: Definition,
     /// The partitions of a partitioned parent.
     partitions: OnceLock<Arc<Partitions>>,
+    /// What the referencing columns can hold, if the child is a partition.
+    child_bounds: Arc<partitions::ColumnBounds>,
 }
 
 /// A foreign key as it was defined.
@@ -123,6 +125,7 @@ impl ForeignKey {
             follows_sibling: false,
             defined: definition_of(&child, constraint, catalog),
             partitions: OnceLock::new(),
+            child_bounds: Arc::new(partitions::ColumnBounds::of(&child, &positions(&child, columns)?, catalog)?),
             oid: constraint.oid,
             name: constraint.name.clone(),
             columns: positions(&child, columns)?,
@@ -321,6 +324,11 @@ impl ForeignKey {
                 compare::equal(&back, value).then_some(found)
             })
             .collect()
+    }
+
+    /// The same for a search of the child table; `None` also if that is a partition for other values.
+    pub fn sought_values(&self, parent_row: &[Datum], eval: &EvalContext) -> Option<Vec<Datum>> {
+        self.child_values(parent_row, eval).filter(|values| self.child_bounds.admit(values))
     }
 
     /// 23503 for a child's row without a parent.

@@ -56,7 +56,7 @@ impl KnownChildren {
                 sought.push(Default::default());
                 sought.len() - 1
             });
-            match key.child_values(&parent_row(key, &event.values), dml.eval) {
+            match key.sought_values(&parent_row(key, &event.values), dml.eval) {
                 None => known.found[at] = Some((number, Vec::new())),
                 Some(values) if !may_gain_children(&events[..at], (key, event), &values, dml.eval)? => {
                     sought[number].0.push(at);
@@ -153,7 +153,7 @@ pub(super) struct Parent {
 impl Parent {
     /// `None` if nothing can refer to it.
     pub(super) fn of(key: &ForeignKey, event: &Event, children: Option<&[Bytes]>, eval: &EvalContext) -> Option<Self> {
-        let values = key.child_values(&parent_row(key, &event.values), eval)?;
+        let values = key.sought_values(&parent_row(key, &event.values), eval)?;
         Some(Self {
             values,
             new_key: event.values[key.columns.len()..].to_vec(),

@@ -130,7 +130,7 @@ impl Dml<'_> {
         old: &[Datum],
         restricts: bool,
     ) -> SqlResult<()> {
-        let Some(values) = foreign.child_values(old, self.eval) else { return Ok(()) };
+        let Some(values) = foreign.sought_values(old, self.eval) else { return Ok(()) };
         let mut decoder = PartDecoder::new(&foreign.child, foreign.columns.iter().copied())?;
         for _ in 0..ROUNDS_MAX {
             let children = self.children(foreign, &values).await?;
