@@ -15,10 +15,14 @@ use crate::{
     decimals::{Decimals, array_of_digits},
     dictionary::Dictionary,
     integers::{Integers, extremes, with_integers},
+    join::{KeyFilter, Strings},
 };
 
 /// Texts up to this length are copied as one block, which is faster than a copy of their own length.
 const SHORT_BYTES: usize = 32;
+
+/// Rows by which a runtime filter of strings is judged. Hashing all of them pays only if a quarter of these are left out.
+const SAMPLED_ROWS: usize = 64;
 
 /// An encoded column.
 #[derive(Debug)]
@@ -76,6 +80,30 @@ impl Encoded {
         match &self.0 {
             Form::Plain(values) | Form::Numbers(Numbers { values, .. }) => values.get_array_memory_size(),
             Form::Dictionary(Dictionary { values, codes }) => values.get_array_memory_size() + size_of_val(&codes[..]),
+        }
+    }
+
+    /// Keeps at least the rows whose values a join's filter has.
+    pub(super) fn keep_keys(&self, rows: &mut Vec<u32>, filter: &KeyFilter) {
+        let (values, codes) = match &self.0 {
+            Form::Numbers(numbers) => return numbers.keep(rows, filter.range(), |key| filter.may_contain(key)),
+            Form::Plain(values) => (values, None),
+            Form::Dictionary(Dictionary { values, codes }) => (values, Some(codes)),
+        };
+        let Some(strings) = Strings::of(values) else { return };
+        let nulls = values.nulls();
+        let has = |at: usize| nulls.is_none_or(|nulls| nulls.is_valid(at)) && filter.may_contain(strings.hash(at));
+        let passes = |row: usize| has(codes.map_or(row, |codes| codes[row].into()));
+        let sample = rows.iter().step_by(rows.len() / SAMPLED_ROWS + 1);
+        if sample.clone().filter(|row| passes(**row as usize)).count() * 4 > sample.len() * 3 {
+            return;
+        }
+        match codes.filter(|_| values.len() < rows.len()) {
+            Some(codes) => {
+                let passing: Vec<bool> = (0..values.len()).map(has).collect();
+                keep(rows, |row| passing[usize::from(codes[row])]);
+            }
+            None => keep(rows, passes),
         }
     }
 

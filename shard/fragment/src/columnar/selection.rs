@@ -53,10 +53,11 @@ impl Selection {
     /// Those of some ascending rows that pass, and their batch. Only tests that cannot fail are moved ahead of others.
     pub fn apply(&self, columns: &[&Encoded], mut rows: Vec<u32>) -> Result<(UInt32Array, RecordBatch)> {
         let others = self.keep_ranges(columns, &mut rows);
-        for (column, filter) in self.key_filters.ready() {
-            if let Form::Numbers(numbers) = &columns[self.output[column]].0 {
-                numbers.keep(&mut rows, filter.range(), |key| filter.may_contain(key));
-            }
+        let mut filters = self.key_filters.ready();
+        // Numbers are tested in a fraction of the time that a hash takes.
+        filters.sort_by_key(|(column, _)| !matches!(columns[self.output[*column]].0, Form::Numbers(_)));
+        for (column, filter) in filters {
+            columns[self.output[column]].keep_keys(&mut rows, &filter);
         }
         for condition in others {
             if !rows.is_empty() {

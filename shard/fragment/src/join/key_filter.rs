@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use arrow::array::Array;
+use arrow::array::{Array, AsArray, FixedSizeBinaryArray, StringArray};
 use bytes::Bytes;
 use datafusion::{
     common::JoinType,
@@ -17,6 +17,7 @@ use datafusion::{
 };
 use parking_lot::Mutex;
 use proto::kv;
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::{HashJoin, Plan};
 use crate::integers::{Integers, extremes, stable_hash, with_integers};
@@ -28,7 +29,7 @@ const BLOOM_BITS_PER_KEY: usize = 16;
 /// An exact bitmap is chosen while it is at most so many times as large as the Bloom filter.
 const BITMAP_FACTOR: usize = 64;
 
-/// A superset of some integers.
+/// A superset of some integers, or of the [hashes](Strings) of some strings.
 #[derive(Clone, Debug)]
 pub struct KeyFilter {
     min: i64,
@@ -46,18 +47,44 @@ pub struct KeyFilters(Arc<Mutex<Vec<(usize, Slot)>>>);
 /// Finds the filters of a node that is a scan.
 pub(super) type FiltersOf = fn(&Plan) -> Option<&KeyFilters>;
 
+/// Keys that are equal exactly if their bytes are: texts and UUIDs.
+pub(crate) enum Strings<'a> {
+    Texts(&'a StringArray),
+    Fixed(&'a FixedSizeBinaryArray),
+}
+
+impl<'a> Strings<'a> {
+    pub(crate) fn of(array: &'a dyn Array) -> Option<Self> {
+        array.as_string_opt().map(Self::Texts).or_else(|| array.as_fixed_size_binary_opt().map(Self::Fixed))
+    }
+
+    /// The same on every node and in every version.
+    #[inline]
+    pub(crate) fn hash(&self, row: usize) -> i64 {
+        xxh3_64(match self {
+            Self::Texts(texts) => texts.value(row).as_bytes(),
+            Self::Fixed(values) => values.value(row),
+        }) as i64
+    }
+}
+
 impl KeyFilter {
     pub(super) fn of(keys: &dyn Array) -> Option<Self> {
-        let (min, max) = extremes(keys)?;
+        let strings = Strings::of(keys);
+        let (min, max) = if strings.is_some() { (i64::MIN, i64::MAX) } else { extremes(keys)? };
         let bloom = keys.len() * BLOOM_BITS_PER_KEY;
         let bitmap = usize::try_from(max.abs_diff(min)).ok().filter(|bits| *bits < BITS_MAX.min(bloom * BITMAP_FACTOR));
         let mut bits = vec![0; bitmap.or((bloom < 4 * BITS_MAX).then_some(bloom.min(BITS_MAX)))? / 8 + 1];
         let nulls = keys.nulls();
         let valid = (0..keys.len()).filter(|row| nulls.is_none_or(|nulls| nulls.is_valid(*row)));
-        with_integers!(Integers::of(keys)?, at => for key in valid.map(at) {
+        let mut insert = |key: i64| {
             let (byte, mask) = locate(key, (min, max), bits.len());
             bits[byte] |= mask;
-        });
+        };
+        match strings {
+            Some(strings) => valid.for_each(|row| insert(strings.hash(row))),
+            None => with_integers!(Integers::of(keys)?, at => valid.map(at).for_each(&mut insert)),
+        }
         Some(Self { min, max, bits: bits.into() })
     }
 
@@ -147,9 +174,18 @@ pub(super) fn push_down(plan: &Plan, column: usize, slot: &Slot, filters_of: Fil
 
 #[cfg(test)]
 mod tests {
-    use arrow::array::Int64Array;
+    use arrow::array::{Int64Array, StringArray};
 
-    use super::KeyFilter;
+    use super::{KeyFilter, Strings};
+
+    #[test]
+    fn a_filter_of_texts_has_all_keys_and_few_others() {
+        let texts = StringArray::from_iter_values((0..4000).map(|at| format!("key {at}")));
+        let filter = KeyFilter::of(&texts.slice(2000, 2000)).expect("a filter");
+        let passes = |row: &usize| filter.may_contain(Strings::Texts(&texts).hash(*row));
+        assert_eq!((2000..4000).filter(passes).count(), 2000);
+        assert!((0..2000).filter(passes).count() < 120);
+    }
 
     #[test]
     fn a_filter_has_all_keys_and_few_others() {

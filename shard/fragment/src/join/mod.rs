@@ -39,7 +39,7 @@ use futures::{
     stream,
 };
 
-pub(crate) use self::key_filter::unwidened;
+pub(crate) use self::key_filter::{Strings, unwidened};
 pub use self::{
     bucket::InBucket,
     key_filter::{KeyFilter, KeyFilters},
