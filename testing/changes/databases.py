@@ -34,6 +34,7 @@ SHORTCUTS = [
     "deferred_inserts",
     "dequeue",
     "sequence_blocks",
+    "batched_subqueries",
 ]
 # For a mode, its setting and the values from which a seed chooses.
 SETTINGS = {"shortcuts": ("sharddb.disabled_shortcuts", [*SHORTCUTS, *["all"] * 4]), "thresholds": ("sharddb.small_thresholds", ["on"])}

@@ -64,7 +64,7 @@ pub fn relabelled_column(expr: &Expr) -> Option<usize> {
             let from = sql_type(input).oid;
             let text = |oid| matches!(oid, Oid::TEXT | Oid::VARCHAR);
             let widens = matches!((from, to.oid), (Oid::INT2, Oid::INT4 | Oid::INT8) | (Oid::INT4, Oid::INT8));
-            let relabelled = to.modifier == -1 && (text(from) && text(to.oid) || widens);
+            let relabelled = to.modifier == -1 && (from == to.oid || text(from) && text(to.oid) || widens);
             if relabelled { relabelled_column(input) } else { None }
         }
         _ => None,
@@ -184,6 +184,12 @@ pub fn conjunction(mut conditions: Vec<Expr>) -> Expr {
         1 => conditions.swap_remove(0),
         _ => Expr::And(conditions),
     }
+}
+
+/// The value where a condition is true, and NULL elsewhere.
+pub(crate) fn only_if(condition: Expr, value: Expr) -> Expr {
+    let sql_type = value.sql_type();
+    Expr::Case { branches: vec![(condition, value)], otherwise: Box::new(Expr::null(sql_type)), sql_type }
 }
 
 /// Changes every expression of a relation and its inputs. `change` is told how many levels of outer rows lie between the

@@ -12,9 +12,9 @@ use std::sync::Arc;
 
 use catalog::TableDescriptor;
 use plan::{AggregateCall, Expr, IndexShape, Member, Members, SetOperator, SortKey, WindowCall};
-use types::{Datum, SqlType};
+use types::{Datum, Oid, SqlType};
 
-use crate::virtual_tables::VirtualScan;
+use crate::{optimize::estimate::SharedEstimate, virtual_tables::VirtualScan};
 
 /// An output column.
 #[derive(Clone, Debug)]
@@ -39,8 +39,8 @@ pub enum Node {
     Empty,
     Scan(Box<Scan>),
     Values(Vec<Vec<Expr>>),
-    /// A WITH query of the nearest `With` or `Recursive` that defines this number.
-    Shared(usize),
+    /// A WITH query of the nearest `With` or `Recursive` that defines this number, and its estimate once it is optimized.
+    Shared(usize, Option<Arc<SharedEstimate>>),
     /// Relations computed at most once, and what reads them. Later ones may read earlier ones.
     With {
         shared: Vec<(usize, Rel)>,
@@ -234,6 +234,11 @@ impl Rel {
         Self::new(Node::Unit, Vec::new())
     }
 
+    /// Reads the shared rows that have a number.
+    pub fn shared(id: usize, columns: Vec<Column>) -> Self {
+        Self::new(Node::Shared(id, None), columns)
+    }
+
     pub fn arity(&self) -> usize {
         self.columns.len()
     }
@@ -262,6 +267,20 @@ impl Rel {
     pub(crate) fn limit_all(self) -> Self {
         let columns = self.columns.clone();
         Self::new(Node::Limit { input: Box::new(self), limit: None, offset: None, ties: None }, columns)
+    }
+
+    /// The same under `LIMIT 1`.
+    #[must_use]
+    pub fn first_row(self) -> Self {
+        let (columns, limit) = (self.columns.clone(), Some(constant(Datum::Int8(1), SqlType::new(Oid::INT8))));
+        Self::new(Node::Limit { input: Box::new(self), limit, offset: None, ties: None }, columns)
+    }
+
+    /// The same rows in an order.
+    #[must_use]
+    pub fn sorted(self, keys: Vec<SortKey>) -> Self {
+        let columns = self.columns.clone();
+        Self::new(Node::Sort { input: Box::new(self), keys }, columns)
     }
 
     /// The input of a relation that is nothing but a [fence](crate::expr::is_fence).
@@ -325,7 +344,7 @@ impl Rel {
     /// Its inputs without subqueries of calls.
     pub fn inputs(&self) -> Vec<&Rel> {
         match &self.node {
-            Node::Unit | Node::Empty | Node::Scan(_) | Node::Values(_) | Node::Shared(_) | Node::Virtual(_) => {
+            Node::Unit | Node::Empty | Node::Scan(_) | Node::Values(_) | Node::Shared(..) | Node::Virtual(_) => {
                 Vec::new()
             }
             Node::With { shared, body } => shared.iter().map(|(_, rel)| rel).chain([&**body]).collect(),
@@ -348,7 +367,7 @@ impl Rel {
     /// The same, to change.
     pub fn inputs_mut(&mut self) -> Vec<&mut Rel> {
         match &mut self.node {
-            Node::Unit | Node::Empty | Node::Scan(_) | Node::Values(_) | Node::Shared(_) | Node::Virtual(_) => {
+            Node::Unit | Node::Empty | Node::Scan(_) | Node::Values(_) | Node::Shared(..) | Node::Virtual(_) => {
                 Vec::new()
             }
             Node::With { shared, body } => shared.iter_mut().map(|(_, rel)| rel).chain([&mut **body]).collect(),
@@ -368,13 +387,22 @@ impl Rel {
         }
     }
 
+    /// Its inputs and the subqueries of its calls, to change.
+    pub(crate) fn children_mut(&mut self) -> Vec<&mut Rel> {
+        if !matches!(self.node, Node::Apply { .. }) {
+            return self.inputs_mut();
+        }
+        let Node::Apply { input, calls } = &mut self.node else { unreachable!("it was one a moment ago") };
+        [&mut **input].into_iter().chain(calls.iter_mut().map(|call| &mut call.rel)).collect()
+    }
+
     /// Its own expressions, not those of its inputs.
     pub fn exprs_mut(&mut self) -> Vec<&mut Expr> {
         match &mut self.node {
             Node::Unit
             | Node::Empty
             | Node::Scan(_)
-            | Node::Shared(_)
+            | Node::Shared(..)
             | Node::With { .. }
             | Node::Recursive { .. }
             | Node::Virtual(_)

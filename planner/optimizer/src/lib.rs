@@ -7,6 +7,7 @@
 
 pub mod convert;
 pub mod expr;
+mod fallible;
 pub mod ir;
 pub mod optimize;
 pub mod recheck;

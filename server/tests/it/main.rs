@@ -12,6 +12,7 @@ mod databases;
 mod ddl;
 mod deferred_decisions;
 mod dump;
+mod estimates;
 mod foreign_key_waits;
 mod fragments;
 mod full_disk;

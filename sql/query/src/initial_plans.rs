@@ -76,7 +76,7 @@ fn is_initial(call: &mut Call) -> bool {
 fn reads_shared(rel: &Rel, defined: &mut Vec<usize>) -> bool {
     let before = defined.len();
     match &rel.node {
-        Node::Shared(id) => return !defined.contains(id),
+        Node::Shared(id, _) => return !defined.contains(id),
         Node::With { shared, .. } => defined.extend(shared.iter().map(|(id, _)| *id)),
         Node::Recursive { id, .. } => defined.push(*id),
         _ => {}

@@ -31,9 +31,11 @@ pub enum Shortcut {
     Dequeue,
     /// A node sets values of a sequence aside, and OIDs.
     SequenceBlocks,
+    /// The row interpreter runs a subquery of a vectorized query for many outer rows at once.
+    BatchedSubqueries,
 }
 
-const NAMES: [(&str, Shortcut); 10] = [
+const NAMES: [(&str, Shortcut); 11] = [
     ("batches", Shortcut::Batches),
     ("table_scan", Shortcut::TableScan),
     ("partial_rows", Shortcut::PartialRows),
@@ -44,6 +46,7 @@ const NAMES: [(&str, Shortcut); 10] = [
     ("deferred_inserts", Shortcut::DeferredInserts),
     ("dequeue", Shortcut::Dequeue),
     ("sequence_blocks", Shortcut::SequenceBlocks),
+    ("batched_subqueries", Shortcut::BatchedSubqueries),
 ];
 
 /// What a session has asked for. By default every shortcut is taken.

@@ -31,7 +31,7 @@ pub(super) fn check_height(rel: &Rel) -> SqlResult<()> {
 /// Levels of operators that a relation may become. `shared` has those of the WITH queries that were seen.
 fn height(rel: &Rel, shared: &mut HashMap<usize, usize>) -> usize {
     let own = match &rel.node {
-        Node::Shared(id) => return shared.get(id).copied().unwrap_or(1),
+        Node::Shared(id, _) => return shared.get(id).copied().unwrap_or(1),
         Node::With { shared: queries, body } => {
             for (id, query) in queries {
                 let of_query = height(query, shared);

@@ -55,7 +55,7 @@ impl Calls {
         Ok(Expr::Column { index, sql_type })
     }
 
-    fn guarded<T>(&mut self, guards: Vec<Expr>, inner: impl FnOnce(&mut Self) -> T) -> T {
+    pub(super) fn guarded<T>(&mut self, guards: Vec<Expr>, inner: impl FnOnce(&mut Self) -> T) -> T {
         let before = self.guards.len();
         self.guards.extend(guards);
         let result = inner(self);

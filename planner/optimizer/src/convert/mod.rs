@@ -4,6 +4,7 @@
 //! A caller may ask for the row keys of some tables of the query (row locks, UPDATE, DELETE). They travel as hidden
 //! columns behind the visible ones through joins, filters, projections, sorts and limits, and come out last.
 
+mod aggregate_filter;
 mod bounds;
 mod expression;
 mod join;

@@ -8,7 +8,9 @@ use sql_error::{SqlError, SqlResult};
 use types::{Datum, Oid, SqlType};
 
 use super::{
-    Converter, Rows, columns_of,
+    Converter, Rows,
+    aggregate_filter::AggregateFilter,
+    columns_of,
     expression::{Calls, has_subquery},
     key_column,
 };
@@ -39,7 +41,7 @@ impl Converter<'_> {
             Relation::Values { rows, fields } => self.values(rows, fields),
             Relation::CteScan { depth, index, fields, .. } => {
                 let entry = self.cte_entry(*depth, *index)?;
-                let rel = Rel::new(Node::Shared(entry.id), entry.columns.clone());
+                let rel = Rel::shared(entry.id, entry.columns.clone());
                 Ok(Rows::plain(Rel { columns: columns_of(fields), ..rel }))
             }
             Relation::Function { .. } => self.function(relation),
@@ -228,7 +230,9 @@ impl Converter<'_> {
         let Relation::Aggregate { input, group_by, grouping_sets, aggregates, groupings, fields } = relation else {
             return Err(SqlError::internal("no aggregate"));
         };
-        let input = self.relation(input)?.visible_only();
+        let (input, mut aggregates) = (self.relation(input)?.visible_only(), aggregates.clone());
+        let filters = aggregates.iter_mut().flat_map(|call| &mut call.filter);
+        let input = AggregateFilter::compute_volatile(self, input, filters)?;
         let mut calls = Calls::over(&input);
         let groups = self.exprs(group_by, &mut calls)?;
         let aggregates =
@@ -244,12 +248,12 @@ impl Converter<'_> {
     }
 
     fn aggregate_call(&mut self, call: &AggregateCall, calls: &mut Calls) -> SqlResult<AggregateCall> {
-        Ok(AggregateCall {
-            args: self.exprs(&call.args, calls)?,
-            filter: call.filter.as_ref().map(|filter| self.expr(filter, calls)).transpose()?,
-            order_by: self.sort_keys(&call.order_by, calls)?,
-            ..call.clone()
-        })
+        let filter = AggregateFilter::of(self, call.filter.as_ref(), calls)?;
+        let mut call = call.clone();
+        for operand in call.args.iter_mut().chain(call.order_by.iter_mut().map(|key| &mut key.expr)) {
+            *operand = filter.operand(self, operand, calls)?;
+        }
+        Ok(AggregateCall { filter: filter.0, ..call })
     }
 
     fn sort_keys(&mut self, keys: &[SortKey], calls: &mut Calls) -> SqlResult<Vec<SortKey>> {
@@ -269,9 +273,10 @@ impl Converter<'_> {
     fn window_over(&mut self, input: Rows, windows: &[WindowCall]) -> SqlResult<(Rel, Vec<usize>, Vec<usize>)> {
         let visible = input.visible();
         let Rows { rel, keys } = input;
+        let (arity, mut windows) = (rel.arity(), windows.to_vec());
+        let rel = AggregateFilter::compute_volatile(self, rel, windows.iter_mut().flat_map(|call| &mut call.filter))?;
         let mut calls = Calls::over(&rel);
         let windows = windows.iter().map(|call| self.window_call(call, &mut calls)).collect::<SqlResult<Vec<_>>>()?;
-        let arity = rel.arity();
         let applied = rel.apply(calls.calls);
         let mut columns = applied.columns.clone();
         let first = columns.len();
@@ -288,10 +293,11 @@ impl Converter<'_> {
                 **offset = self.expr(offset, calls)?;
             }
         }
+        let filter = AggregateFilter::of(self, call.filter.as_ref(), calls)?;
         Ok(WindowCall {
             function: call.function.clone(),
-            args: self.exprs(&call.args, calls)?,
-            filter: call.filter.as_ref().map(|filter| self.expr(filter, calls)).transpose()?,
+            args: call.args.iter().map(|arg| filter.operand(self, arg, calls)).collect::<SqlResult<_>>()?,
+            filter: filter.0,
             partition_by: self.exprs(&call.partition_by, calls)?,
             order_by: self.sort_keys(&call.order_by, calls)?,
             frame,

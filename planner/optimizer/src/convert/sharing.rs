@@ -109,7 +109,7 @@ fn is_constant_rows(rel: &Rel) -> bool {
 /// Takes the relation to change only to share the walk for outer columns.
 fn count(rel: &mut Rel, repeated: bool, uses: &mut HashMap<usize, Uses>) {
     match &mut rel.node {
-        Node::Shared(id) => {
+        Node::Shared(id, _) => {
             let entry = uses.entry(*id).or_default();
             entry.count += 1;
             entry.repeated |= repeated;
@@ -135,7 +135,7 @@ fn count(rel: &mut Rel, repeated: bool, uses: &mut HashMap<usize, Uses>) {
 }
 
 fn inline(rel: &mut Rel, id: usize, definition: &Rel) {
-    if matches!(rel.node, Node::Shared(shared) if shared == id) {
+    if matches!(rel.node, Node::Shared(shared, _) if shared == id) {
         *rel = definition.clone();
         return;
     }

@@ -5,7 +5,8 @@
 //!   those values; where no group matches, its value is the one over no rows.
 //! * A scalar subquery that shows a row equal to outer values becomes a left join (see `single`).
 //!
-//! Anything else stays a subquery that runs for each outer row, unless those are many (see `windowed`).
+//! A join computes on rows that no outer row asks for, and loses the order of the outer rows. So subqueries that are values wait for
+//! `late_joins` if they can fail or those rows have an order. Anything else stays a subquery that runs for each outer row.
 
 use plan::{Expr, nullable_rows::is_null_with, walk::any};
 use sql_error::SqlResult;
@@ -14,14 +15,16 @@ use types::Datum;
 use super::{
     Folding,
     beside::beside,
-    derive::{empty_aggregates, is_not_null},
+    derive::{empty_aggregates, has_order, is_not_null},
     fold::fold_expr,
     normalize::normalize,
     pull::{Pulled, pull},
-    single::{below_projections, only_if, single_row},
+    single::{below_projections, single_row},
+    without_unread,
 };
 use crate::{
-    expr::{is_volatile, rewrite, rewrite_rel, substitute},
+    expr::{has_outer, is_volatile, only_if, rewrite, rewrite_rel, substitute},
+    fallible::{may_fail, rel_may_fail},
     ir::{Aggregate, Call, CallKind, Column, Join, Node, Rel, constant},
     optimize::equality::divide,
 };
@@ -52,7 +55,7 @@ pub(super) fn decorrelate(folding: &Folding<'_>, mut rel: Rel) -> SqlResult<Rel>
     match node {
         Node::Filter { input, conditions } => filter(folding, *input, conditions),
         node if matches!(folding, Folding::Generic) => Ok(Rel::new(node, columns)),
-        Node::Apply { input, calls } => {
+        Node::Apply { input, calls } if !has_order(&input) => {
             joined_calls(folding, *input, calls, columns, &|call, width| scalar(folding, call, width))
         }
         Node::Lateral { left, right, outer, on } => match lateral(folding, &left, &right, outer, &on)? {
@@ -83,7 +86,7 @@ pub(super) fn marks(folding: &Folding<'_>, mut rel: Rel) -> SqlResult<Rel> {
     }
     let Rel { node, columns } = rel;
     match node {
-        Node::Apply { input, calls } => joined_calls(folding, *input, calls, columns, &mark),
+        Node::Apply { input, calls } if !has_order(&input) => joined_calls(folding, *input, calls, columns, &mark),
         node => Ok(Rel::new(node, columns)),
     }
 }
@@ -307,8 +310,7 @@ fn joined_calls(
     let mut values: Vec<Option<Expr>> = Vec::with_capacity(calls.len());
     let mut kept = Vec::new();
     for call in calls {
-        let joined = if has_volatile(&call.rel) { None } else { join(&call, width) };
-        match joined {
+        match join(&call, width).filter(|_| !has_volatile(&call.rel) && !fails_on_other_rows(&call)) {
             Some(Scalar { rel, on, value }) => {
                 let first = base.arity();
                 let place = |at: usize| if at < width { at } else { at - width + first };
@@ -364,6 +366,29 @@ pub(super) struct Scalar {
     pub value: Expr,
 }
 
+/// A subquery that is a value as a left join, if it goes by equalities with an outer row of `width` columns.
+pub(super) fn as_left_join(folding: &Folding<'_>, call: &Call, width: usize) -> Option<Scalar> {
+    scalar(folding, call, width).or_else(|| mark(call, width))
+}
+
+/// Whether that join can fail where the subquery would not: for rows that equal no outer row, or for an outer row that does not ask.
+pub(super) fn fails_on_other_rows(call: &Call) -> bool {
+    let mut rows = match call.kind {
+        CallKind::Exists => without_unread(without_looks(call.rel.clone()).select(&[])),
+        _ => below_projections(without_unread(call.rel.clone()), &mut Expr::Default),
+    };
+    rel_may_fail(&mut rows) || fails_by_unasking_rows(call)
+}
+
+pub(super) fn fails_by_unasking_rows(call: &Call) -> bool {
+    let mut fails = false;
+    if call.guard.is_some() {
+        let mut rows = below_projections(call.rel.clone(), &mut Expr::Default);
+        rewrite_rel(&mut rows, 0, &mut |expr, _| fails |= has_outer(expr) && may_fail(expr));
+    }
+    fails
+}
+
 fn scalar(folding: &Folding<'_>, call: &Call, width: usize) -> Option<Scalar> {
     if !matches!(call.kind, CallKind::Scalar) {
         return None;
@@ -377,7 +402,7 @@ fn scalar(folding: &Folding<'_>, call: &Call, width: usize) -> Option<Scalar> {
             node => single_row(Rel::new(node, below.columns), value, width),
         };
     };
-    // An aggregate could fail over rows that are not asked for, and a guard may read columns of other subqueries.
+    // Few rows may ask, for which an aggregate need not read a whole table. A guard may read columns of other subqueries.
     let reads_calls = any(guard, &mut |node| matches!(node, Expr::Column { index, .. } if *index >= width));
     if reads_calls || matches!(below.node, Node::Aggregate(_)) {
         return None;
@@ -393,7 +418,7 @@ fn aggregated(folding: &Folding<'_>, aggregate: Aggregate, value: Expr, width: u
     }
     let empty = empty_aggregates(&aggregate.calls)?;
     let mut calls = aggregate.calls;
-    if calls.iter_mut().flat_map(crate::ir::aggregate_exprs_mut).any(|expr| crate::expr::has_outer(expr)) {
+    if calls.iter_mut().flat_map(crate::ir::aggregate_exprs_mut).any(|expr| has_outer(expr)) {
         return None;
     }
     let Groups { rel, on, keys, found } = groups(aggregate.input, calls, width)?;

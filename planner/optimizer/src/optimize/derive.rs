@@ -1,9 +1,12 @@
-//! What is known of relations: columns without NULL, unique keys, aggregates over no rows.
+//! What is known of relations: columns without NULL, unique keys, order, aggregates over no rows.
 
 use plan::{AggregateCall, Expr};
 use types::{Datum, SqlType};
 
-use crate::ir::{Join, Node, Rel, Scan};
+use crate::{
+    expr::relabelled_column,
+    ir::{Join, Node, Rel, Scan},
+};
 
 /// Whether an expression over a relation is never NULL. False when in doubt.
 pub(super) fn is_not_null(expr: &Expr, rel: &Rel) -> bool {
@@ -51,19 +54,12 @@ pub(super) fn is_unique_by(rel: &Rel, keys: &[&Expr]) -> bool {
     match &rel.node {
         Node::Filter { input, .. } | Node::Sort { input, .. } => is_unique_by(input, keys),
         Node::Project { input, exprs } => {
-            let below: Option<Vec<&Expr>> = keys
-                .iter()
-                .map(|key| match key {
-                    Expr::Column { index, .. } => exprs.get(*index),
-                    _ => None,
-                })
-                .collect();
+            let below: Option<Vec<&Expr>> = keys.iter().map(|key| exprs.get(relabelled_column(key)?)).collect();
             below.is_some_and(|keys| is_unique_by(input, &keys))
         }
         Node::Scan(scan) => scan_unique_by(scan, keys),
         Node::Aggregate(aggregate) if aggregate.sets.len() == 1 => {
-            let given =
-                |group: usize| keys.iter().any(|key| matches!(key, Expr::Column { index, .. } if *index == group));
+            let given = |group: usize| keys.iter().any(|key| relabelled_column(key) == Some(group));
             (0..aggregate.groups.len()).all(given)
         }
         _ => false,
@@ -71,13 +67,8 @@ pub(super) fn is_unique_by(rel: &Rel, keys: &[&Expr]) -> bool {
 }
 
 fn scan_unique_by(scan: &Scan, keys: &[&Expr]) -> bool {
-    let columns: Vec<_> = keys
-        .iter()
-        .filter_map(|key| match key {
-            Expr::Column { index, .. } => scan.column(*index).map(|at| scan.table.columns[at].id),
-            _ => None,
-        })
-        .collect();
+    let columns: Vec<_> =
+        keys.iter().filter_map(|key| Some(scan.table.columns[scan.column(relabelled_column(key)?)?].id)).collect();
     if !scan.has_own_keys() {
         return false;
     }
@@ -88,6 +79,29 @@ fn scan_unique_by(scan: &Scan, keys: &[&Expr]) -> bool {
         .iter()
         .filter(|index| index.is_always_unique() && !index.columns.is_empty() && index.is_whole());
     unique.any(|index| index.columns.iter().all(|column| columns.contains(&column.column)))
+}
+
+/// Whether a reader may count on the order of a relation's rows, as it may in PostgreSQL.
+pub(super) fn has_order(rel: &Rel) -> bool {
+    match &rel.node {
+        Node::Sort { .. } | Node::Limit { .. } | Node::Window { .. } | Node::Recursive { .. } => true,
+        Node::Values(rows) => rows.len() > 1,
+        Node::ProjectSet { input, .. } => is_one_row(input) || has_order(input),
+        Node::Filter { input, .. }
+        | Node::Project { input, .. }
+        | Node::Apply { input, .. }
+        | Node::Distinct { input, .. }
+        | Node::Lateral { left: input, .. }
+        | Node::With { body: input, .. } => has_order(input),
+        _ => false,
+    }
+}
+
+fn is_one_row(rel: &Rel) -> bool {
+    match &rel.node {
+        Node::Project { input, .. } | Node::Apply { input, .. } => is_one_row(input),
+        node => matches!(node, Node::Unit),
+    }
 }
 
 /// Values of aggregates over no rows; `None` if one cannot be computed.

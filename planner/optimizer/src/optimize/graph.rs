@@ -9,9 +9,9 @@ use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
 use functions::Function;
 use plan::{Expr, push_conjuncts};
 
-use super::{Folding, estimate, order, pushdown::push, reduce};
+use super::{Folding, class::Class, estimate, order, pushdown::push, reduce};
 use crate::{
-    expr::{columns_of, is_volatile, remap, rewrite, substitute},
+    expr::{columns_of, is_volatile, remap, substitute},
     ir::{Join, Node, Rel},
 };
 
@@ -24,14 +24,6 @@ pub(super) struct Graph {
     pub conditions: Vec<Expr>,
     /// Columns that are equal to each other.
     pub classes: Vec<Class>,
-}
-
-/// Columns of one type that are equal to each other.
-#[derive(Clone, Debug)]
-pub(super) struct Class {
-    pub columns: BTreeSet<usize>,
-    pub equal: &'static Function,
-    pub sql_type: types::SqlType,
 }
 
 /// What a tree of inner joins comes apart into.
@@ -203,22 +195,24 @@ impl Graph {
         let mut graph = Self { inputs, offsets, conditions: Vec::new(), classes: Vec::new() };
         let mut single: Vec<Vec<Expr>> = graph.inputs.iter().map(|_| Vec::new()).collect();
         let (equalities, others): (Vec<Expr>, Vec<Expr>) =
-            conditions.into_iter().partition(|condition| column_equality(condition).is_some());
+            conditions.into_iter().partition(|condition| Class::equated(condition).is_some());
         for condition in &equalities {
-            if let Some((a, b, equal)) = column_equality(condition) {
+            if let Some((a, b, equal)) = Class::equated(condition) {
                 graph.equate(a, b, equal);
             }
         }
         // A join compares one column of each side: those of one input are compared there.
         for class in &graph.classes {
             let mut first = BTreeMap::new();
-            for column in &class.columns {
+            for column in class.columns.keys() {
                 let input = graph.input_of(*column);
                 match first.entry(input) {
                     Entry::Vacant(vacant) => {
                         vacant.insert(*column);
                     }
-                    Entry::Occupied(known) => single[input].push(class.equality(*known.get(), *column)),
+                    Entry::Occupied(known) => {
+                        single[input].push(class.equality([*known.get(), *column].map(|at| (at, at))))
+                    }
                 }
             }
         }
@@ -275,82 +269,26 @@ impl Graph {
     fn equivalents(&self, condition: &Expr) -> Vec<(usize, Expr)> {
         let read = columns_of(condition);
         let [column] = read.iter().copied().collect::<Vec<_>>()[..] else { return Vec::new() };
-        // Only comparisons with constants and parameters: they can be used for bounds and cost little.
-        if !is_comparison(condition) {
+        let Some(class) = self.classes.iter().find(|class| class.columns.contains_key(&column)) else {
             return Vec::new();
-        }
-        let Some(class) = self.classes.iter().find(|class| class.columns.contains(&column)) else { return Vec::new() };
-        let moved = |other: &usize| {
-            let mut condition = condition.clone();
-            let input = self.input_of(*other);
-            // Of the same type, it may have another length.
-            let own_type = self.inputs[input].columns[*other - self.offsets[input]].sql_type;
-            rewrite(&mut condition, &mut |node| {
-                if let Expr::Column { index, sql_type } = node {
-                    (*index, *sql_type) = (*other, own_type);
-                }
-            });
-            (input, condition)
         };
-        let own = self.input_of(column);
-        class.columns.iter().filter(|other| **other != column && self.input_of(**other) != own).map(moved).collect()
+        let others = class.columns.keys().filter(|other| self.input_of(**other) != self.input_of(column));
+        others.filter_map(|other| Some((self.input_of(*other), class.implied(condition, *other)?))).collect()
     }
 
     fn equate(&mut self, a: usize, b: usize, equal: &'static Function) {
-        let sql_type = |graph: &Self, column: usize| {
-            let input = graph.input_of(column);
-            graph.inputs[input].columns[column - graph.offsets[input]].sql_type
+        let typed = |column: usize| {
+            let input = self.input_of(column);
+            (column, self.inputs[input].columns[column - self.offsets[input]].sql_type)
         };
-        let mut merged =
-            Class { columns: BTreeSet::from([a, b]), equal, sql_type: types::SqlType::new(sql_type(self, a).oid) };
+        let mut merged = Class { columns: [a, b].map(typed).into(), equal };
         self.classes.retain(|class| {
-            let touches = class.columns.contains(&a) || class.columns.contains(&b);
+            let touches = class.columns.contains_key(&a) || class.columns.contains_key(&b);
             if touches {
                 merged.columns.extend(&class.columns);
             }
             !touches
         });
         self.classes.push(merged);
-    }
-}
-
-/// Both columns of an equality between two columns of one type. That of a column with itself says that it is not NULL, which no
-/// class would.
-fn column_equality(condition: &Expr) -> Option<(usize, usize, &'static Function)> {
-    let Expr::Call { function, args, .. } = condition else { return None };
-    match args.as_slice() {
-        [Expr::Column { index: a, sql_type: left }, Expr::Column { index: b, sql_type: right }]
-            if function.operator == Some("=")
-                && a != b
-                && left.oid == right.oid
-                && left.oid.has_equality()
-                && function.args == [left.oid, left.oid] =>
-        {
-            Some((*a, *b, function))
-        }
-        _ => None,
-    }
-}
-
-fn is_comparison(condition: &Expr) -> bool {
-    let simple = |expr: &Expr| matches!(expr, Expr::Column { .. }) || estimate::is_fixed(expr);
-    match condition {
-        Expr::Call { function, args, .. } => {
-            matches!(function.operator, Some("=" | "<" | "<=" | ">" | ">=")) && args.iter().all(simple)
-        }
-        Expr::InList { input, list, negated: false, .. } => simple(input) && list.iter().all(simple),
-        _ => false,
-    }
-}
-
-impl Class {
-    /// The equality of two of its columns, each over its own numbering.
-    pub(super) fn equality(&self, left: usize, right: usize) -> Expr {
-        let column = |index| Expr::Column { index, sql_type: self.sql_type };
-        Expr::Call {
-            function: self.equal,
-            args: vec![column(left), column(right)],
-            sql_type: types::SqlType::new(types::Oid::BOOL),
-        }
     }
 }

@@ -5,7 +5,9 @@
 //! Subqueries that stay, LATERAL and recursive terms are optimized when they run, with their outer values as constants.
 
 mod beside;
+mod cardinality;
 mod cheapest;
+mod class;
 mod decorrelate;
 mod derive;
 pub mod equality;
@@ -14,6 +16,8 @@ mod fold;
 mod graph;
 pub mod inequality;
 mod late;
+mod late_joins;
+mod magic_set;
 mod normalize;
 mod once;
 mod order;
@@ -22,7 +26,6 @@ mod pull;
 mod pushdown;
 mod reduce;
 mod rollup;
-mod selectivity;
 mod single;
 mod window_limit;
 mod windowed;
@@ -57,7 +60,7 @@ pub fn optimize(folding: &Folding<'_>, rel: Rel) -> SqlResult<Rel> {
     let mut rel = late::raise(pushdown::push(folding, rel, Vec::new()));
     window_limit::push_limits(&mut rel);
     if !matches!(folding, Folding::Generic) {
-        windowed::rewrite(folding, &mut rel, false);
+        late_joins::rewrite(folding, &mut rel, late_joins::Reader::CLIENT);
     }
     // Pushdown cannot fail: once the statement is cancelled it leaves the rest as it is.
     types::interrupt::check_now()?;

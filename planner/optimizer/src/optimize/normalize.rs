@@ -80,7 +80,7 @@ fn divide_sets(mut aggregate: Aggregate, columns: Vec<Column>) -> Rel {
     }
     let cheap = sets.len() == 1 || is_scan(&input);
     let id = new_shared();
-    let read = if cheap { input.clone() } else { Rel::new(Node::Shared(id), input.columns.clone()) };
+    let read = if cheap { input.clone() } else { Rel::shared(id, input.columns.clone()) };
     let parts = sets.iter().map(|set| one_set(&aggregate, set, read.clone(), &columns));
     let union = Rel::union_all(parts.collect(), columns.clone());
     if cheap {
@@ -90,9 +90,9 @@ fn divide_sets(mut aggregate: Aggregate, columns: Vec<Column>) -> Rel {
 }
 
 /// Whether reading a relation again costs no more than keeping its rows.
-fn is_scan(rel: &Rel) -> bool {
+pub(super) fn is_scan(rel: &Rel) -> bool {
     match &rel.node {
-        Node::Scan(_) | Node::Shared(_) => true,
+        Node::Scan(_) | Node::Shared(..) => true,
         Node::Filter { input, conditions } => is_scan(input) && !conditions.iter().any(is_volatile),
         Node::Project { input, exprs } => is_scan(input) && !exprs.iter().any(is_volatile),
         _ => false,

@@ -38,7 +38,7 @@ fn take_functions(rel: &mut Rel, shared: &mut Vec<(usize, Rel)>) {
     rewrite_rel(rel, 0, &mut |expr, _| effects |= has_effects(expr));
     if effects {
         let id = new_shared();
-        let reader = Rel::new(Node::Shared(id), rel.columns.clone());
+        let reader = Rel::shared(id, rel.columns.clone());
         shared.push((id, std::mem::replace(rel, reader)));
     }
 }

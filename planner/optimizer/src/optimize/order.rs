@@ -1,8 +1,8 @@
 //! The order of inner joins.
 //!
 //! Up to [`EXHAUSTIVE_MAX`] inputs, every order is considered and the one with the fewest intermediate rows taken;
-//! beyond, the pair with the smallest result is joined again and again. Two sets without a condition between them are joined
-//! only if their inputs cannot be divided otherwise.
+//! beyond, the pair with the smallest result is joined again and again. Whatever the estimates say, an order has as few joins
+//! without an equality as can be, and among those as few cross products.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use ahash::AHashMap;
 use plan::Expr;
 use types::interrupt;
 
-use super::{estimate::Estimator, graph::Graph};
+use super::{cardinality::Cardinality, equality::hashable, graph::Graph};
 use crate::{
     expr::{columns_of, remap},
     ir::{Join, Node, Rel},
@@ -22,29 +22,30 @@ const EXHAUSTIVE_MAX: usize = 10;
 /// A set of inputs, of a join with few: one bit for each.
 type Set = usize;
 
+/// For two trees with a condition between them: whether they lack an equality, and the rows of their join.
+type Pairs = BTreeMap<(usize, usize), (bool, f64)>;
+
 /// The best plan known for a set.
 #[derive(Clone, Copy, Default)]
 struct Best {
     rows: f64,
-    /// Inputs that any of its own has a condition with.
+    /// Inputs that any of its own has a condition with, and those that share a class with any.
     neighbours: Set,
+    partners: Set,
+    /// Its joins without an equality to hash by, and those without any condition.
+    unhashed: [usize; 2],
     cost: f64,
     /// The two sets joined last; `None` for a single input.
     split: Option<(Set, Set)>,
 }
 
-struct Ordering<'g> {
-    graph: &'g Graph,
-    /// Rows of each input.
-    rows: Vec<f64>,
-    /// For each class: each member's input and number of distinct values.
-    classes: Vec<Vec<(usize, f64)>>,
-    /// For each further condition: the inputs it reads and the fraction of rows that pass.
-    conditions: Vec<(Vec<usize>, f64)>,
-    /// The inputs of the two operands of each equality among them.
-    equalities: Vec<(Vec<usize>, Vec<usize>)>,
-    /// Inputs that each is joined with directly.
+struct Ordering {
+    cardinality: Cardinality,
+    /// The inputs of the two operands of each equality that no class expresses.
+    equalities: Vec<[Vec<usize>; 2]>,
+    /// Inputs that each has any condition with, and those that it shares a class with.
     neighbours: Vec<BTreeSet<usize>>,
+    partners: Vec<BTreeSet<usize>>,
 }
 
 /// Joins the inputs; answers where each column of the inputs came to be.
@@ -75,77 +76,43 @@ fn tree_of(best: &[Best], set: Set) -> Tree {
     }
 }
 
-impl<'g> Ordering<'g> {
-    fn new(graph: &'g Graph) -> Self {
-        let estimator = Estimator::default();
-        let input_rows: Vec<f64> = graph.inputs.iter().map(|input| estimator.rows(input).max(1.0)).collect();
-        let member = |column: &usize| {
-            let input = graph.input_of(*column);
-            let distinct = estimator.distinct_values(&graph.inputs[input], column - graph.offsets[input]);
-            (input, distinct.clamp(1.0, input_rows[input]))
-        };
-        let classes = graph.classes.iter().map(|class| class.columns.iter().map(member).collect()).collect();
-        let mut neighbours = vec![BTreeSet::new(); graph.inputs.len()];
-        let mut connect = |inputs: &[usize]| inputs.iter().for_each(|input| neighbours[*input].extend(inputs));
+fn set_of<'i>(inputs: impl IntoIterator<Item = &'i usize>) -> Set {
+    inputs.into_iter().fold(0, |set, input| set | 1 << *input)
+}
+
+impl Ordering {
+    fn new(graph: &Graph) -> Self {
+        let connect =
+            |all: &mut [BTreeSet<usize>], inputs: &[usize]| inputs.iter().for_each(|input| all[*input].extend(inputs));
+        let mut partners = vec![BTreeSet::new(); graph.inputs.len()];
         for class in &graph.classes {
-            let inputs: Vec<usize> = class.columns.iter().map(|column| graph.input_of(*column)).collect();
-            connect(&inputs);
+            connect(&mut partners, &Vec::from_iter(class.columns.keys().map(|column| graph.input_of(*column))));
         }
-        // Conditions between inputs are estimated over all inputs side by side.
-        let beside = graph.inputs.iter().filter(|_| !graph.conditions.is_empty()).cloned();
-        let beside =
-            beside.reduce(|left, right| Rel::join(Join::Inner, left, right, Vec::new())).unwrap_or_else(Rel::unit);
-        let of_beside = Estimator::default();
-        let mut conditions = Vec::new();
-        for condition in &graph.conditions {
-            let inputs = graph.inputs_of(condition);
-            connect(&inputs);
-            conditions.push((inputs, of_beside.selectivity(condition, &beside)));
-        }
-        let operands = |condition: &Expr| match condition {
-            Expr::Call { function, args, .. } if function.operator == Some("=") && args.len() == 2 => {
-                Some((graph.inputs_of(&args[0]), graph.inputs_of(&args[1])))
-            }
-            _ => None,
+        let mut neighbours = partners.clone();
+        graph.conditions.iter().for_each(|condition| connect(&mut neighbours, &graph.inputs_of(condition)));
+        let operands = |condition: &Expr| {
+            let operands = match condition {
+                Expr::Call { function, args, .. } if let (Some("="), [a, b]) = (function.operator, &args[..]) => [a, b],
+                Expr::IsDistinct { left, right, negated: true, .. } => [&**left, &**right],
+                _ => return None,
+            };
+            let inputs = operands.map(|operand| graph.inputs_of(operand));
+            let is_hashable = hashable(operands[0].sql_type().oid, operands[1].sql_type().oid);
+            (is_hashable && inputs.iter().all(|inputs| !inputs.is_empty())).then_some(inputs)
         };
         let equalities = graph.conditions.iter().filter_map(operands).collect();
-        Self { graph, rows: input_rows, classes, conditions, equalities, neighbours }
+        Self { cardinality: Cardinality::of(graph), equalities, neighbours, partners }
     }
 
-    /// Whether the join of two sets must test an equality on every pair of rows, because one operand reads both sets and nothing else
-    /// gives a key to hash by.
-    fn compares_all_pairs(&self, left: Set, right: Set) -> bool {
-        let set_of = |inputs: &[usize]| inputs.iter().fold(0, |set: Set, input| set | 1 << *input);
-        let spans_both = |set: Set| set & left != 0 && set & right != 0;
-        let all = self.equalities.iter().map(|(a, b)| (set_of(a), set_of(b)));
-        let mut applied = all.filter(|(a, b)| (a | b) & !(left | right) == 0 && spans_both(a | b)).peekable();
-        applied.peek().is_some()
-            && applied.all(|(a, b)| spans_both(a) || spans_both(b))
-            && !self.classes.iter().any(|class| spans_both(class.iter().fold(0, |set, (input, _)| set | 1 << *input)))
+    /// Whether an equality of expressions has one operand in each of two sets.
+    fn is_equated(&self, is_left: impl Fn(usize) -> bool, is_right: impl Fn(usize) -> bool) -> bool {
+        let lie =
+            |a: &[usize], b: &[usize]| a.iter().all(|input| is_left(*input)) && b.iter().all(|input| is_right(*input));
+        self.equalities.iter().any(|[a, b]| lie(a, b) || lie(b, a))
     }
 
-    /// Estimated rows of the join of the inputs that are `inside`; the same for every order.
     fn rows_of(&self, inside: impl Fn(usize) -> bool) -> f64 {
-        // Per input, the product of what classes take away: not more than its rows, for keys of several columns.
-        let mut taken = vec![1.0_f64; self.rows.len()];
-        for class in &self.classes {
-            let mut members: Vec<(usize, f64)> = Vec::new();
-            for (input, distinct) in class.iter().filter(|(input, _)| inside(*input)) {
-                // Those of one input follow each other.
-                match members.last_mut().filter(|(known, _)| known == input) {
-                    Some((_, known)) => *known = known.max(*distinct),
-                    None => members.push((*input, *distinct)),
-                }
-            }
-            members.sort_by(|a, b| a.1.total_cmp(&b.1));
-            for (input, distinct) in members.iter().skip(1) {
-                taken[*input] *= distinct;
-            }
-        }
-        let left = self.rows.iter().zip(taken).enumerate().filter(|(input, _)| inside(*input));
-        let rows: f64 = left.map(|(_, (rows, taken))| rows / taken.min(*rows)).product();
-        let conditions = self.conditions.iter().filter(|(inputs, _)| inputs.iter().all(|input| inside(*input)));
-        (rows.min(f64::MAX) * conditions.map(|(_, selectivity)| selectivity).product::<f64>()).max(1.0)
+        self.cardinality.rows_of(inside)
     }
 
     /// Cost of joining two sets: rows that come out, and twice those that are kept in a hash table.
@@ -155,11 +122,11 @@ impl<'g> Ordering<'g> {
 
     /// The best plan of each set, at the set's number. Subsets have smaller numbers, so they are planned first.
     fn exhaustive(&self) -> Vec<Best> {
-        let count = self.graph.inputs.len();
+        let count = self.neighbours.len();
         let mut best = vec![Best::default(); 1 << count];
-        for (input, neighbours) in self.neighbours.iter().enumerate() {
-            let neighbours = neighbours.iter().fold(0, |set: Set, other| set | 1 << *other);
-            best[1 << input] = Best { rows: self.rows[input], neighbours, cost: 0.0, split: None };
+        for (input, rows) in self.cardinality.rows.iter().enumerate() {
+            let (neighbours, partners) = (set_of(&self.neighbours[input]), set_of(&self.partners[input]));
+            best[1 << input] = Best { rows: *rows, neighbours, partners, ..Best::default() };
         }
         for set in (1..=full(count)).filter(|set| set.count_ones() > 1) {
             best[set] = self.best_split(set, &best);
@@ -167,20 +134,23 @@ impl<'g> Ordering<'g> {
         best
     }
 
-    /// The cheapest way to join a set from two parts, of which those with a condition between them come first.
+    /// The cheapest way to join a set from two parts.
     fn best_split(&self, set: Set, best: &[Best]) -> Best {
         let rows = self.rows_of(|input| set & 1 << input != 0);
-        let (mut found, mut found_is_cross) = (Best::default(), true);
+        let mut found = Best::default();
         let mut left = (set - 1) & set;
         // Further on, the same pairs come with their sides exchanged.
         while left > set & !left {
             let right = set & !left;
             let (a, b) = (&best[left], &best[right]);
-            let (is_cross, cost) = (a.neighbours & right == 0, a.cost + b.cost + self.step(a.rows, b.rows, rows));
-            let cost = if self.compares_all_pairs(left, right) { cost + a.rows * b.rows } else { cost };
-            if found.split.is_none() || (is_cross, cost) < (found_is_cross, found.cost) {
-                found = Best { rows, neighbours: a.neighbours | b.neighbours, cost, split: Some((left, right)) };
-                found_is_cross = is_cross;
+            let has = |set: Set| move |input: usize| set & 1 << input != 0;
+            let is_hashed = a.partners & right != 0 || self.is_equated(has(left), has(right));
+            let own = [!is_hashed, a.neighbours & right == 0];
+            let unhashed = [0, 1].map(|kind| a.unhashed[kind] + b.unhashed[kind] + usize::from(own[kind]));
+            let cost = a.cost + b.cost + self.step(a.rows, b.rows, rows);
+            if found.split.is_none() || (unhashed, cost) < (found.unhashed, found.cost) {
+                let (neighbours, partners) = (a.neighbours | b.neighbours, a.partners | b.partners);
+                found = Best { rows, neighbours, partners, unhashed, cost, split: Some((left, right)) };
             }
             left = (left - 1) & set;
         }
@@ -190,13 +160,14 @@ impl<'g> Ordering<'g> {
     /// Greedy operator ordering. A tree goes by the number of one of its inputs; after each step only the pairs of the new tree
     /// are estimated anew.
     fn greedy(&self) -> Tree {
-        let count = self.graph.inputs.len();
+        let count = self.neighbours.len();
         let mut trees: BTreeMap<usize, Tree> = (0..count).map(|input| (input, Tree::Input(input))).collect();
         let mut tree_of: Vec<usize> = (0..count).collect();
-        let mut pairs: BTreeMap<(usize, usize), f64> = BTreeMap::new();
+        let mut pairs = Pairs::new();
         (0..count).for_each(|tree| self.estimate_pairs(tree, &tree_of, &mut pairs));
         while trees.len() > 1 {
-            let smallest = pairs.iter().min_by(|a, b| a.1.total_cmp(b.1)).map(|(pair, _)| *pair);
+            let smallest =
+                pairs.iter().min_by(|(_, a), (_, b)| a.0.cmp(&b.0).then(a.1.total_cmp(&b.1))).map(|(pair, _)| *pair);
             let (a, b) = smallest.unwrap_or_else(|| self.smallest_trees(trees.keys().copied(), &tree_of));
             let (Some(left), Some(right)) = (trees.remove(&a), trees.remove(&b)) else { break };
             trees.insert(a, Tree::Join(Box::new(left), Box::new(right)));
@@ -208,16 +179,21 @@ impl<'g> Ordering<'g> {
     }
 
     /// Adds the rows of a tree's joins with those that it has a condition with. In a cancelled statement any order will do.
-    fn estimate_pairs(&self, tree: usize, tree_of: &[usize], pairs: &mut BTreeMap<(usize, usize), f64>) {
+    fn estimate_pairs(&self, tree: usize, tree_of: &[usize], pairs: &mut Pairs) {
         if interrupt::check_now().is_err() {
             return;
         }
-        let inputs = (0..tree_of.len()).filter(|input| tree_of[*input] == tree);
-        let others: BTreeSet<usize> =
-            inputs.flat_map(|input| &self.neighbours[input]).map(|input| tree_of[*input]).collect();
-        for other in others.into_iter().filter(|other| *other != tree) {
-            let rows = || self.rows_of(|input| tree_of[input] == tree || tree_of[input] == other);
-            pairs.entry((tree.min(other), tree.max(other))).or_insert_with(rows);
+        let trees_of = |all: &[BTreeSet<usize>]| -> BTreeSet<usize> {
+            let inputs = (0..tree_of.len()).filter(|input| tree_of[*input] == tree);
+            inputs.flat_map(|input| &all[input]).map(|input| tree_of[*input]).collect()
+        };
+        let partners = trees_of(&self.partners);
+        for other in trees_of(&self.neighbours).into_iter().filter(|other| *other != tree) {
+            let has = |tree: usize| move |input: usize| tree_of[input] == tree;
+            pairs.entry((tree.min(other), tree.max(other))).or_insert_with(|| {
+                let is_hashed = partners.contains(&other) || self.is_equated(has(tree), has(other));
+                (!is_hashed, self.rows_of(|input| has(tree)(input) || has(other)(input)))
+            });
         }
     }
 
@@ -266,10 +242,11 @@ impl Builder {
         let place = |column: usize| places.get(&column).copied();
         let mut on = Vec::new();
         for class in &self.graph.classes {
-            let members = || class.columns.iter().filter_map(|column| place(*column));
+            let members = || class.columns.keys().filter_map(|column| Some((*column, place(*column)?)));
             let width = left.columns.len();
-            if let (Some(a), Some(b)) = (members().find(|at| *at < width), members().find(|at| *at >= width)) {
-                on.push(class.equality(a, b));
+            if let (Some(a), Some(b)) = (members().find(|(_, at)| *at < width), members().find(|(_, at)| *at >= width))
+            {
+                on.push(class.equality([a, b]));
             }
         }
         for pending in &mut self.pending {
@@ -295,7 +272,7 @@ mod tests {
     use super::*;
     use crate::{
         ir::{Column, constant},
-        optimize::{equality::equality_of, graph::Class},
+        optimize::{class::Class, equality::equality_of},
     };
 
     const INT4: SqlType = SqlType::new(Oid::INT4);
@@ -307,7 +284,7 @@ mod tests {
         let mut places: Vec<usize> = (0..count).collect();
         places.shuffle(rng);
         let columns = vec![Column::new("a", INT4), Column::new("b", INT4)];
-        let mut inputs = vec![Rel::new(Node::Shared(1), columns); count];
+        let mut inputs = vec![Rel::shared(1, columns); count];
         inputs[rng.random_range(0..count)].node = Node::Values(vec![vec![constant(Datum::Int4(1), INT4); 2]]);
         let mut members: BTreeMap<usize, BTreeSet<usize>> = BTreeMap::new();
         for (before, parent) in parents.iter().enumerate() {
@@ -315,7 +292,10 @@ mod tests {
         }
         let column = inputs[0].column(0);
         let equal = equality_of(&column, &column).expect("integers have an equality");
-        let classes = members.into_values().map(|columns| Class { columns, equal, sql_type: INT4 }).collect();
+        let classes = members
+            .into_values()
+            .map(|columns| Class { columns: columns.into_iter().map(|at| (at, INT4)).collect(), equal })
+            .collect();
         Graph { inputs, offsets: (0..count).map(|input| 2 * input).collect(), conditions: Vec::new(), classes }
     }
 

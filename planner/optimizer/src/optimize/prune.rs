@@ -1,6 +1,6 @@
 //! Columns that nobody reads go, from the top down to the scans.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use plan::{Expr, SetOperator, WindowCall};
 
@@ -10,6 +10,9 @@ use crate::{
 };
 
 type Columns = BTreeSet<usize>;
+
+/// The columns that are read of shared rows, by their number.
+type SharedReads = BTreeMap<usize, Columns>;
 
 /// A relation with fewer columns: which of the old ones it kept, ascending.
 struct Pruned {
@@ -29,13 +32,39 @@ impl Pruned {
 
 /// Prunes everything below a relation, whose own columns all stay.
 pub(super) fn prune_all(rel: Rel) -> Rel {
+    whole(rel, &mut SharedReads::new())
+}
+
+fn whole(rel: Rel, reads: &mut SharedReads) -> Rel {
     let needed: Columns = (0..rel.arity()).collect();
-    exactly(rel, &needed)
+    exactly(rel, &needed, reads)
+}
+
+/// A WITH query that has NULLs for the columns that nobody reads, so that the others keep their places.
+fn shared_query(rel: Rel, read: &Columns, reads: &mut SharedReads) -> Rel {
+    if read.len() == rel.arity() {
+        return whole(rel, reads);
+    }
+    let (columns, pruned) = (rel.columns.clone(), prune(rel, read.clone(), reads));
+    let value = |at: usize| match read.contains(&at) {
+        true => pruned.rel.column(pruned.place(at)),
+        false => Expr::null(columns[at].sql_type),
+    };
+    let exprs = (0..columns.len()).map(value).collect();
+    pruned.rel.project(exprs, columns)
+}
+
+/// Notes that a relation, which is optimized only when it runs, may read every column of the shared rows that it names.
+fn note_all_reads(rel: &mut Rel, reads: &mut SharedReads) {
+    if let Node::Shared(id, _) = rel.node {
+        reads.entry(id).or_default().extend(0..rel.arity());
+    }
+    rel.children_mut().into_iter().for_each(|child| note_all_reads(child, reads));
 }
 
 /// The relation with exactly these columns.
-fn exactly(rel: Rel, needed: &Columns) -> Rel {
-    let pruned = prune(rel, needed.clone());
+fn exactly(rel: Rel, needed: &Columns, reads: &mut SharedReads) -> Rel {
+    let pruned = prune(rel, needed.clone(), reads);
     let order: Vec<usize> = needed.iter().map(|at| pruned.place(*at)).collect();
     pruned.rel.select(&order)
 }
@@ -49,7 +78,7 @@ fn unpruned(rel: Rel) -> Pruned {
 }
 
 /// The relation with at least the needed columns.
-fn prune(rel: Rel, needed: Columns) -> Pruned {
+fn prune(rel: Rel, needed: Columns, reads: &mut SharedReads) -> Pruned {
     let Rel { node, columns } = rel;
     let pick = |kept: &[usize]| kept.iter().map(|at| columns[*at].clone()).collect::<Vec<_>>();
     match node {
@@ -76,20 +105,20 @@ fn prune(rel: Rel, needed: Columns) -> Pruned {
         Node::Filter { input, mut conditions } => {
             let mut read = needed;
             conditions.iter().for_each(|condition| collect_columns(condition, &mut read));
-            let input = prune(*input, read);
+            let input = prune(*input, read, reads);
             input.adapt(&mut conditions);
             Pruned { rel: input.rel.filter(conditions), kept: input.kept }
         }
-        Node::Project { input, exprs } => project(*input, exprs, columns, needed),
-        Node::Join { kind, left, right, on } => join(kind, *left, *right, on, needed),
-        Node::Lateral { left, right, outer, on } => lateral(*left, *right, outer, on, needed),
-        Node::Apply { input, calls } => apply(*input, calls, columns, needed),
-        Node::Aggregate(aggregate) => aggregate_node(*aggregate, columns, needed),
-        Node::Window { input, calls } => window(*input, calls, &columns, needed),
+        Node::Project { input, exprs } => project(*input, exprs, columns, needed, reads),
+        Node::Join { kind, left, right, on } => join(kind, *left, *right, on, needed, reads),
+        Node::Lateral { left, right, outer, on } => lateral(*left, *right, outer, on, needed, reads),
+        Node::Apply { input, calls } => apply(*input, calls, columns, needed, reads),
+        Node::Aggregate(aggregate) => aggregate_node(*aggregate, columns, needed, reads),
+        Node::Window { input, calls } => window(*input, calls, &columns, needed, reads),
         Node::Sort { input, mut keys } => {
             let mut read = needed;
             keys.iter().for_each(|key| collect_columns(&key.expr, &mut read));
-            let input = prune(*input, read);
+            let input = prune(*input, read, reads);
             keys.iter_mut().for_each(|key| remap(&mut key.expr, &|at| input.place(at)));
             let columns = input.rel.columns.clone();
             Pruned { rel: Rel::new(Node::Sort { input: Box::new(input.rel), keys }, columns), kept: input.kept }
@@ -97,77 +126,98 @@ fn prune(rel: Rel, needed: Columns) -> Pruned {
         Node::Limit { input, limit, offset, mut ties } => {
             let mut read = needed;
             ties.iter().flatten().for_each(|key| collect_columns(&key.expr, &mut read));
-            let input = prune(*input, read);
+            let input = prune(*input, read, reads);
             ties.iter_mut().flatten().for_each(|key| remap(&mut key.expr, &|at| input.place(at)));
             let columns = input.rel.columns.clone();
             let node = Node::Limit { input: Box::new(input.rel), limit, offset, ties };
             Pruned { rel: Rel::new(node, columns), kept: input.kept }
         }
         Node::SetOperation { operator: SetOperator::Union, all: true, left, right } => {
-            let (left, right) = (Box::new(exactly(*left, &needed)), Box::new(exactly(*right, &needed)));
+            let (left, right) = (Box::new(exactly(*left, &needed, reads)), Box::new(exactly(*right, &needed, reads)));
             let kept: Vec<usize> = needed.into_iter().collect();
             let node = Node::SetOperation { operator: SetOperator::Union, all: true, left, right };
             Pruned { rel: Rel::new(node, pick(&kept)), kept }
         }
-        Node::With { shared, body } => {
-            let shared = shared.into_iter().map(|(id, rel)| (id, prune_all(rel))).collect();
-            let body = prune(*body, needed);
-            let columns = body.rel.columns.clone();
-            let node = Node::With { shared, body: Box::new(body.rel) };
-            Pruned { rel: Rel::new(node, columns), kept: body.kept }
+        Node::With { shared, body } => with(shared, *body, needed, reads),
+        Node::Shared(id, estimate) => {
+            reads.entry(id).or_default().extend(needed);
+            unpruned(Rel::new(Node::Shared(id, estimate), columns))
         }
-        node => unpruned(below(Rel::new(node, columns))),
+        node => unpruned(below(Rel::new(node, columns), reads)),
     }
 }
 
+fn with(shared: Vec<(usize, Rel)>, body: Rel, needed: Columns, reads: &mut SharedReads) -> Pruned {
+    let body = prune(body, needed, reads);
+    // From the last to the first, since later ones read earlier ones.
+    let query = |(id, rel)| (id, shared_query(rel, &reads.remove(&id).unwrap_or_default(), reads));
+    let mut shared: Vec<_> = shared.into_iter().rev().map(query).collect();
+    shared.reverse();
+    let columns = body.rel.columns.clone();
+    Pruned { rel: Rel::new(Node::With { shared, body: Box::new(body.rel) }, columns), kept: body.kept }
+}
+
 /// A relation that needs all columns of its inputs.
-fn below(mut rel: Rel) -> Rel {
+fn below(mut rel: Rel, reads: &mut SharedReads) -> Rel {
     match &mut rel.node {
-        Node::Recursive { first, .. } => {
+        Node::Recursive { first, step, .. } => {
+            note_all_reads(step, reads);
             let inner = std::mem::replace(&mut **first, Rel::unit());
-            **first = prune_all(inner);
+            **first = whole(inner, reads);
         }
         _ => {
             for input in rel.inputs_mut() {
                 let inner = std::mem::replace(input, Rel::unit());
-                *input = prune_all(inner);
+                *input = whole(inner, reads);
             }
         }
     }
     rel
 }
 
-fn project(input: Rel, exprs: Vec<Expr>, columns: Vec<crate::ir::Column>, needed: Columns) -> Pruned {
+fn project(
+    input: Rel,
+    exprs: Vec<Expr>,
+    columns: Vec<crate::ir::Column>,
+    needed: Columns,
+    reads: &mut SharedReads,
+) -> Pruned {
     // Volatile columns are computed although nobody reads them.
     let kept: Vec<usize> = (0..exprs.len()).filter(|at| needed.contains(at) || has_effects(&exprs[*at])).collect();
     let mut kept_exprs: Vec<Expr> = kept.iter().map(|at| exprs[*at].clone()).collect();
     let columns = kept.iter().map(|at| columns[*at].clone()).collect();
     let mut read = Columns::new();
     kept_exprs.iter().for_each(|expr| collect_columns(expr, &mut read));
-    let input = prune(input, read);
+    let input = prune(input, read, reads);
     input.adapt(&mut kept_exprs);
     Pruned { rel: input.rel.project(kept_exprs, columns), kept }
 }
 
 /// All calls stay: their sorts decide the order of the rows.
-fn window(input: Rel, mut calls: Vec<WindowCall>, columns: &[crate::ir::Column], mut read: Columns) -> Pruned {
+fn window(
+    input: Rel,
+    mut calls: Vec<WindowCall>,
+    columns: &[crate::ir::Column],
+    mut read: Columns,
+    reads: &mut SharedReads,
+) -> Pruned {
     let width = input.arity();
     read.retain(|at| *at < width);
     calls.iter_mut().flat_map(window_exprs_mut).for_each(|expr| collect_columns(expr, &mut read));
-    let input = prune(input, read);
+    let input = prune(input, read, reads);
     calls.iter_mut().flat_map(window_exprs_mut).for_each(|expr| remap(expr, &|at| input.place(at)));
     let kept = Vec::from_iter(input.kept.into_iter().chain(width..columns.len()));
     let columns = kept.iter().map(|at| columns[*at].clone()).collect();
     Pruned { rel: Rel::new(Node::Window { input: Box::new(input.rel), calls }, columns), kept }
 }
 
-fn join(kind: Join, left: Rel, right: Rel, mut on: Vec<Expr>, needed: Columns) -> Pruned {
+fn join(kind: Join, left: Rel, right: Rel, mut on: Vec<Expr>, needed: Columns, reads: &mut SharedReads) -> Pruned {
     let width = left.arity();
     let mut read = needed;
     on.iter().for_each(|condition| collect_columns(condition, &mut read));
     let left_read = read.iter().copied().filter(|at| *at < width).collect();
     let right_read = read.iter().filter(|at| **at >= width).map(|at| at - width).collect();
-    let (left, right) = (prune(left, left_read), prune(right, right_read));
+    let (left, right) = (prune(left, left_read, reads), prune(right, right_read, reads));
     let new_width = left.rel.arity();
     let place = |at: usize| if at < width { left.place(at) } else { new_width + right.place(at - width) };
     on.iter_mut().for_each(|condition| remap(condition, &place));
@@ -178,13 +228,21 @@ fn join(kind: Join, left: Rel, right: Rel, mut on: Vec<Expr>, needed: Columns) -
     Pruned { rel: Rel::join(kind, left.rel, right.rel, on), kept }
 }
 
-fn lateral(left: Rel, mut right: Rel, outer: bool, mut on: Vec<Expr>, needed: Columns) -> Pruned {
+fn lateral(
+    left: Rel,
+    mut right: Rel,
+    outer: bool,
+    mut on: Vec<Expr>,
+    needed: Columns,
+    reads: &mut SharedReads,
+) -> Pruned {
     let width = left.arity();
     let mut read: Columns = needed.into_iter().filter(|at| *at < width).collect();
     on.iter().for_each(|condition| collect_columns(condition, &mut read));
     read.retain(|at| *at < width);
     read.extend(outer_columns(&mut right));
-    let left = prune(left, read);
+    note_all_reads(&mut right, reads);
+    let left = prune(left, read, reads);
     move_outer(&mut right, &left);
     let new_width = left.rel.arity();
     let place = |at: usize| if at < width { left.place(at) } else { new_width + at - width };
@@ -207,7 +265,13 @@ fn move_outer(rel: &mut Rel, row: &Pruned) {
     });
 }
 
-fn apply(input: Rel, calls: Vec<Call>, columns: Vec<crate::ir::Column>, needed: Columns) -> Pruned {
+fn apply(
+    input: Rel,
+    calls: Vec<Call>,
+    columns: Vec<crate::ir::Column>,
+    needed: Columns,
+    reads: &mut SharedReads,
+) -> Pruned {
     let width = input.arity();
     // From the last to the first: a call may read columns of earlier ones.
     let mut read = needed;
@@ -220,10 +284,11 @@ fn apply(input: Rel, calls: Vec<Call>, columns: Vec<crate::ir::Column>, needed: 
             collect_columns(expr, &mut read);
         }
         read.extend(outer_columns(&mut call.rel));
+        note_all_reads(&mut call.rel, reads);
         kept_calls.push((number, call));
     }
     kept_calls.reverse();
-    let input = prune(input, read.into_iter().filter(|at| *at < width).collect());
+    let input = prune(input, read.into_iter().filter(|at| *at < width).collect(), reads);
     let new_width = input.rel.arity();
     let numbers: Vec<usize> = kept_calls.iter().map(|(number, _)| *number).collect();
     let place = |at: usize| match at.checked_sub(width) {
@@ -242,12 +307,17 @@ fn apply(input: Rel, calls: Vec<Call>, columns: Vec<crate::ir::Column>, needed: 
     Pruned { rel: Rel { columns, ..rel }, kept }
 }
 
-fn aggregate_node(aggregate: Aggregate, columns: Vec<crate::ir::Column>, needed: Columns) -> Pruned {
+fn aggregate_node(
+    aggregate: Aggregate,
+    columns: Vec<crate::ir::Column>,
+    needed: Columns,
+    reads: &mut SharedReads,
+) -> Pruned {
     let Aggregate { input, mut groups, sets, calls, groupings } = aggregate;
     let first = groups.len();
     if !groupings.is_empty() {
         let node = Aggregate { input, groups, sets, calls, groupings };
-        return unpruned(below(Rel::new(Node::Aggregate(Box::new(node)), columns)));
+        return unpruned(below(Rel::new(Node::Aggregate(Box::new(node)), columns), reads));
     }
     let kept: Vec<usize> = (0..first + calls.len()).filter(|at| *at < first || needed.contains(at)).collect();
     let mut calls: Vec<_> = kept.iter().filter(|at| **at >= first).map(|at| calls[at - first].clone()).collect();
@@ -256,7 +326,7 @@ fn aggregate_node(aggregate: Aggregate, columns: Vec<crate::ir::Column>, needed:
     for call in &mut calls {
         crate::ir::aggregate_exprs_mut(call).into_iter().for_each(|expr| collect_columns(expr, &mut read));
     }
-    let input = prune(input, read);
+    let input = prune(input, read, reads);
     input.adapt(&mut groups);
     for call in &mut calls {
         crate::ir::aggregate_exprs_mut(call).into_iter().for_each(|expr| remap(expr, &|at| input.place(at)));

@@ -6,6 +6,7 @@ use plan::{Expr, walk::any};
 
 use crate::{
     expr::{collect_columns, has_outer, is_correlated, is_volatile, remap, rewrite},
+    fallible::may_fail,
     ir::{Call, CallKind, Join, Node, Rel},
 };
 
@@ -19,15 +20,23 @@ pub(super) struct Pulled {
 
 /// Takes the conditions out, if the relation's outer columns are in no other place.
 pub(super) fn pull(rel: Rel, outer: usize) -> Option<Pulled> {
-    let mut rel = rel;
+    pull_where(rel, outer, has_outer)
+}
+
+/// The same with the conditions beside them that could fail, so that those too are computed only for rows that match.
+pub(super) fn pull_with_fallible(rel: Rel, outer: usize) -> Option<Pulled> {
+    pull_where(rel, outer, |condition| has_outer(condition) || may_fail(condition))
+}
+
+fn pull_where(mut rel: Rel, outer: usize, is_pulled: fn(&Expr) -> bool) -> Option<Pulled> {
     if !is_correlated(&mut rel) {
         return Some(Pulled { rel, conditions: Vec::new() });
     }
     let Rel { node, columns } = rel;
     match node {
         Node::Filter { input, conditions } => {
-            let Pulled { rel, conditions: mut pulled } = pull(*input, outer)?;
-            let (correlated, plain): (Vec<Expr>, Vec<Expr>) = conditions.into_iter().partition(has_outer);
+            let Pulled { rel, conditions: mut pulled } = pull_where(*input, outer, is_pulled)?;
+            let (correlated, plain): (Vec<Expr>, Vec<Expr>) = conditions.into_iter().partition(is_pulled);
             for condition in correlated {
                 pulled.push(lift(condition, outer)?);
             }
@@ -37,13 +46,13 @@ pub(super) fn pull(rel: Rel, outer: usize) -> Option<Pulled> {
             if exprs.iter().any(|expr| has_outer(expr) || is_volatile(expr)) {
                 return None;
             }
-            let Pulled { rel, mut conditions } = pull(*input, outer)?;
+            let Pulled { rel, mut conditions } = pull_where(*input, outer, is_pulled)?;
             Some(project(rel, exprs, columns, &mut conditions, outer))
         }
         Node::Join { kind, left, right, on } => pull_join(kind, *left, *right, on, outer),
         Node::Apply { input, calls } => pull_apply(*input, calls, outer),
         Node::Sort { input, keys } if !keys.iter().any(|key| has_outer(&key.expr)) => {
-            let Pulled { rel, conditions } = pull(*input, outer)?;
+            let Pulled { rel, conditions } = pull_where(*input, outer, is_pulled)?;
             let columns = rel.columns.clone();
             Some(Pulled { rel: Rel::new(Node::Sort { input: Box::new(rel), keys }, columns), conditions })
         }
@@ -134,7 +143,7 @@ fn pull_join(kind: Join, left: Rel, right: Rel, on: Vec<Expr>, outer: usize) -> 
 
 /// A condition of a subquery as one over the outer row and the subquery's columns. Deeper outer columns come one level
 /// nearer.
-fn lift(mut condition: Expr, outer: usize) -> Option<Expr> {
+pub(super) fn lift(mut condition: Expr, outer: usize) -> Option<Expr> {
     if is_volatile(&condition) || any(&condition, &mut |node| matches!(node, Expr::Outer { depth: 0, .. })) {
         return None;
     }

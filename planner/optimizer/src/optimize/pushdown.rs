@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use plan::{Expr, SetOperator, WindowCall, push_conjuncts};
 use types::Datum;
 
-use super::{Folding, cheapest, fold::fold_expr, graph, reduce};
+use super::{Folding, cheapest, estimate::SharedEstimate, fold::fold_expr, graph, reduce};
 use crate::{
     expr::{columns_of, is_fence, is_leaky, is_volatile, remap, substitute},
     ir::{Aggregate, Call, Column, Join, Node, Rel},
@@ -54,11 +54,7 @@ pub(super) fn push(folding: &Folding<'_>, rel: Rel, conditions: Vec<Expr>) -> Re
             let input = Box::new(push(folding, *input, conditions));
             Rel::new(Node::Sort { input, keys }, columns)
         }
-        Node::With { shared, body } => {
-            let shared = shared.into_iter().map(|(id, rel)| (id, push(folding, rel, Vec::new()))).collect();
-            let body = Box::new(push(folding, *body, conditions));
-            Rel::new(Node::With { shared, body }, columns)
-        }
+        Node::With { shared, body } => Rel::new(with(folding, shared, *body, conditions), columns),
         Node::SetOperation { operator, all, left, right } => {
             // Rows of the right side of EXCEPT that fail a condition have no left row to take away either.
             debug_assert!(operator != SetOperator::Union || all, "UNION was normalized");
@@ -81,11 +77,23 @@ pub(super) fn push(folding: &Folding<'_>, rel: Rel, conditions: Vec<Expr>) -> Re
             let input = Box::new(push(folding, *input, down));
             Rel::new(Node::Distinct { input, on }, columns).filter(stay)
         }
-        node @ (Node::Unit | Node::Scan(_) | Node::Values(_) | Node::Shared(_) | Node::Virtual(_)) => {
+        node @ (Node::Unit | Node::Scan(_) | Node::Values(_) | Node::Shared(..) | Node::Virtual(_)) => {
             Rel::new(node, columns).filter(conditions)
         }
         Node::Empty => Rel::empty(columns),
     }
+}
+
+/// Each WITH query is optimized before its readers, which go by its estimate.
+fn with(folding: &Folding<'_>, mut shared: Vec<(usize, Rel)>, mut body: Rel, conditions: Vec<Expr>) -> Node {
+    for at in 0..shared.len() {
+        let (id, rel) = std::mem::replace(&mut shared[at], (0, Rel::unit()));
+        shared[at] = (id, push(folding, rel, Vec::new()));
+        let estimate = SharedEstimate::of(&shared[at].1);
+        let readers = shared[at + 1..].iter_mut().map(|(_, later)| later).chain([&mut body]);
+        readers.for_each(|reader| estimate.tell_readers(id, reader));
+    }
+    Node::With { shared, body: Box::new(push(folding, body, conditions)) }
 }
 
 /// Folded and divided conditions; `None` if one is never true.
@@ -155,7 +163,7 @@ fn column_leaks(rel: &Rel, at: usize) -> bool {
         | Node::Empty
         | Node::Scan(_)
         | Node::Values(_)
-        | Node::Shared(_)
+        | Node::Shared(..)
         | Node::Virtual(_) => false,
     }
 }

@@ -86,9 +86,8 @@ pub(super) fn from_finest(
 ) -> Option<Rel> {
     let groups = aggregate.groups.len();
     let has_finest = aggregate.sets.iter().any(|set| (0..groups).all(|at| set.contains(&at)));
-    let estimator = Estimator::default();
-    let combinations = aggregate.groups.iter().map(|group| estimator.distinct(group, &aggregate.input));
-    if groups == 0 || aggregate.sets.len() < 2 || (!has_finest && combinations.product::<f64>() > UNASKED_GROUPS_MAX) {
+    let finest_groups = || Estimator::default().groups(&aggregate.groups, &aggregate.input);
+    if groups == 0 || aggregate.sets.len() < 2 || (!has_finest && finest_groups() > UNASKED_GROUPS_MAX) {
         return None;
     }
     let mut stages = Stages { groups, finest: Vec::new(), merging: Vec::new() };

@@ -17,7 +17,7 @@ use super::{
     pull::{Pulled, pull},
 };
 use crate::{
-    expr::substitute,
+    expr::{only_if, substitute},
     ir::{Column, Node, Rel, constant},
     optimize::equality::divide,
 };
@@ -114,11 +114,4 @@ fn counted(rel: Rel, value: Expr, width: usize) -> Option<Scalar> {
     // NULL, and so not true, where there is no row.
     let is_one = Expr::Call { function: functions::is_one_row(), args: vec![count], sql_type: BOOL };
     Some(Scalar { rel, on, value: only_if(is_one, value) })
-}
-
-/// The value where a condition is true, and NULL elsewhere.
-pub(super) fn only_if(condition: Expr, value: Expr) -> Expr {
-    let sql_type = value.sql_type();
-    let otherwise = Box::new(constant(Datum::Null, sql_type));
-    Expr::Case { branches: vec![(condition, value)], otherwise, sql_type }
 }

@@ -4,11 +4,10 @@ use std::ops::Bound;
 
 use catalog::{ColumnId, ColumnStatistics, IndexDescriptor, TableDescriptor};
 use functions::EvalContext;
-use optimizer::optimize::estimate::{table_distinct, table_rows};
-use types::{CastContext, Datum, FormatSettings, SqlType, datetime::Now, text::parse_datum};
+use optimizer::optimize::estimate::{Distribution, table_distinct, table_rows};
+use types::{Datum, FormatSettings, SqlType};
 
-use super::ranges::{Limit, Range, Values, order};
-use crate::text::datum_text;
+use super::ranges::{Limit, Range, Values};
 
 /// The part of the rows that is taken to lie beyond one bound, between two, and in a partial index.
 const ONE_SIDE: f64 = 0.33;
@@ -94,15 +93,7 @@ impl<'t> Estimate<'t> {
         let Some((known, sql_type)) = self.statistics(at).filter(|_| are_comparable) else {
             return (values.len() as f64 / self.distinct(at)).min(1.0);
         };
-        let other = uncommon(known) / (known.distinct as f64 - known.common.len() as f64).max(1.0);
-        let part = |value: &Datum| {
-            if value.is_null() || known.common.is_empty() {
-                return if value.is_null() { known.null_fraction } else { other };
-            }
-            let text = datum_text(value, sql_type, format);
-            known.common.iter().find(|(common, _)| *common == text).map_or(other, |(_, part)| f64::from(*part))
-        };
-        values.iter().map(part).sum::<f64>().min(1.0)
+        values.iter().map(|value| Distribution { known, sql_type, format }.equal(value)).sum::<f64>().min(1.0)
     }
 
     /// The part of the rows whose key behind the leading ones lies within the bounds.
@@ -113,50 +104,10 @@ impl<'t> Estimate<'t> {
         }
         // Histograms are in the order of bytes.
         let statistics = statistics.filter(|_| self.index.columns[values.equal.len()].sort_keys.is_none());
-        let known = statistics.and_then(|(known, sql_type)| Distribution { known, sql_type, format }.within(values));
+        let known = statistics.and_then(|(known, sql_type)| {
+            Distribution { known, sql_type, format }.within(values.lower.as_ref(), values.upper.as_ref())
+        });
         let is_open = matches!((&values.lower, &values.upper), (Bound::Unbounded, _) | (_, Bound::Unbounded));
         known.unwrap_or(if is_open { ONE_SIDE } else { BETWEEN })
-    }
-}
-
-/// The part of the rows that the histogram describes.
-fn uncommon(known: &ColumnStatistics) -> f64 {
-    (1.0 - known.null_fraction - known.common.iter().map(|(_, part)| f64::from(*part)).sum::<f64>()).max(0.0)
-}
-
-/// The most common values of a key and the histogram of the others.
-struct Distribution<'s> {
-    known: &'s ColumnStatistics,
-    sql_type: SqlType,
-    format: &'s FormatSettings,
-}
-
-impl Distribution<'_> {
-    fn within(&self, values: &Values) -> Option<f64> {
-        let (common, bounds) = (&self.known.common, &self.known.bounds);
-        if common.is_empty() && bounds.is_empty() {
-            return None;
-        }
-        let is_below = |value: &Datum| match &values.lower {
-            Bound::Included(lower) => order(value, lower).is_lt(),
-            Bound::Excluded(lower) => order(value, lower).is_le(),
-            Bound::Unbounded => false,
-        };
-        let is_above = |value: &Datum| match &values.upper {
-            Bound::Included(upper) => order(value, upper).is_gt(),
-            Bound::Excluded(upper) => order(value, upper).is_ge(),
-            Bound::Unbounded => false,
-        };
-        let is_inside = |text: &str| self.read(text).is_some_and(|value| !is_below(&value) && !is_above(&value));
-        let of_common: f64 = common.iter().filter(|(text, _)| is_inside(text)).map(|(_, part)| f64::from(*part)).sum();
-        let first = bounds.partition_point(|text| self.read(text).is_some_and(|value| is_below(&value)));
-        let end = bounds.partition_point(|text| self.read(text).is_some_and(|value| !is_above(&value)));
-        // A range between two bounds of the histogram, or beyond them, is taken to hold half a bucket.
-        let buckets = (end.saturating_sub(first) as f64).max(0.5) / bounds.len().max(1) as f64;
-        Some(of_common + uncommon(self.known) * buckets)
-    }
-
-    fn read(&self, text: &str) -> Option<Datum> {
-        parse_datum(SqlType::new(self.sql_type.oid), text, self.format, Now(0), CastContext::Implicit).ok()
     }
 }

@@ -2,11 +2,10 @@
 
 use optimizer::{
     expr::{columns_of, is_fence, substitute},
-    ir::{Aggregate, Call, CallKind, Column, Node, Rel, constant},
+    ir::{Aggregate, Call, CallKind, Column, Node, Rel},
     optimize::{self, Folding},
 };
 use plan::{AggregateCall, Expr, SetOperator, SortKey};
-use types::{Datum, Oid, SqlType};
 
 use super::{
     catalog_read::CatalogRead,
@@ -169,7 +168,7 @@ impl Compiler {
                 let count = rows.len() as f64;
                 Planned::unordered(Operator::Values(rows), count)
             }
-            Node::Shared(id) => Planned::unordered(Operator::Kept(id), SOME_ROWS),
+            Node::Shared(id, _) => Planned::unordered(Operator::Kept(id), SOME_ROWS),
             Node::Recursive { id, first, step, distinct } => {
                 let first = Box::new(self.rel(*first, params, &Goal::default())?.operator);
                 let step = Box::new(self.query(*step, params, &Goal::default())?.operator);
@@ -297,10 +296,8 @@ fn first_value(input: &Rel, call: &AggregateCall) -> Call {
     let (value, descending) = (call.args[0].clone(), call.function.name == "max");
     let columns = vec![Column::new(call.function.name, value.sql_type())];
     let is_value = Expr::IsNull { input: Box::new(value.clone()), negated: true };
-    let values = input.clone().filter(vec![is_value]).project(vec![value], columns.clone());
+    let values = input.clone().filter(vec![is_value]).project(vec![value], columns);
     let keys = vec![SortKey { expr: values.column(0), descending, nulls_first: descending }];
-    let sorted = Box::new(Rel::new(Node::Sort { input: Box::new(values), keys }, columns.clone()));
-    let limit = Some(constant(Datum::Int8(1), SqlType::new(Oid::INT8)));
-    let rel = Rel::new(Node::Limit { input: sorted, limit, offset: None, ties: None }, columns);
+    let rel = values.sorted(keys).first_row();
     Call { kind: CallKind::Scalar, rel, sql_type: call.sql_type, guard: None }
 }

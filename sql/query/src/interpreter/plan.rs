@@ -10,6 +10,7 @@ use std::{
 
 use access::{eval, paths::computes_in_place};
 use catalog::{TableDescriptor, Volatility};
+use functions::EvalContext;
 use futures::FutureExt;
 use optimizer::{
     convert::{Extents, convert_generic},
@@ -22,10 +23,10 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use types::Datum;
 
 use super::{
-    budget::{Budget, Spent, Stop},
+    budget::{Attempt, Budget, Spent, Stop},
     compile::{Compiler, Goal},
     explain,
-    frames::{Frame, Rows},
+    frames::{Frame, Row, Rows},
     operator::Operator,
     profile::Profile,
     run::Run,
@@ -79,6 +80,7 @@ enum Demand {
     First,
     Given,
     VectorSearch,
+    Subquery,
 }
 
 impl RowPlan {
@@ -116,6 +118,14 @@ impl RowPlan {
         (is_indexed && is_closed)
             .then(|| Self::of_rel(rel.clone(), Vec::new(), Demand::VectorSearch))?
             .filter(|plan| plan.tail.is_empty())
+    }
+
+    /// A subquery of a vectorized query, whose outer columns are parameters, if indexes can lead to all rows that it reads.
+    pub(crate) fn of_subquery(rel: Rel) -> Option<Self> {
+        let mut survey = Survey::default();
+        survey.visit(&rel)?;
+        let is_closed = !survey.reads_catalog && !survey.reads_shared;
+        is_closed.then(|| Self::of_rel(rel, Vec::new(), Demand::Subquery))?.filter(|plan| plan.tail.is_empty())
     }
 
     fn of_rel(mut rel: Rel, keys: Vec<usize>, demand: Demand) -> Option<Self> {
@@ -216,6 +226,20 @@ impl RowPlan {
         Ok(self.read((reader, None), context, None, None).await?.map(|found| found.rows))
     }
 
+    /// At least the `wanted` first rows for each of some sets of parameters, within one budget; `None` if it has given up.
+    pub(crate) async fn rows_of_each(
+        &self,
+        reader: &kv::SnapshotReader,
+        session: &EvalContext,
+        params: impl Iterator<Item = Vec<Datum>>,
+        wanted: Option<usize>,
+    ) -> SqlResult<Option<Vec<Vec<Row>>>> {
+        let (spent, frames) = (Spent::default(), Vec::from_iter(params.map(Frame::new)));
+        let run = Run { reader: Some(reader), session, virtuals: None, budget: Budget::new(&spent, 0), profile: None };
+        let found = self.outcome(run.rows(&self.root, &frames, wanted).await)?;
+        Ok(found.map(|found| found.into_iter().map(|found| found.rows).collect()))
+    }
+
     /// Runs the query for EXPLAIN ANALYZE, after `planning` was spent on its plan. `None` if it has given up.
     pub async fn analyze(
         &self,
@@ -263,8 +287,13 @@ impl RowPlan {
         let budget = Budget::new(&spent, self.catalog_rows);
         let run = Run { reader: Some(reader), session: context.session, virtuals, budget, profile };
         let frames = [Frame::new(params.to_vec())];
-        match run.rows(&self.root, &frames, wanted).await {
-            Ok(mut found) => return Ok(found.pop()),
+        Ok(self.outcome(run.rows(&self.root, &frames, wanted).await)?.and_then(|mut found| found.pop()))
+    }
+
+    /// `None` for an attempt that leaves the rows to the vectorized path.
+    fn outcome(&self, attempt: Attempt<Vec<Rows>>) -> SqlResult<Option<Vec<Rows>>> {
+        match attempt {
+            Ok(found) => return Ok(Some(found)),
             Err(Stop::Read(error)) => return Err(error),
             Err(Stop::TooMany) => self.pause.store(PAUSE, Ordering::Relaxed),
             Err(Stop::Evaluation(error)) if error.state() == SqlState::InternalError => {
@@ -321,7 +350,7 @@ impl Survey {
             _ if self.relations > RELATIONS_MAX => return None,
             Node::Window { .. } => return None,
             Node::Scan(scan) => self.scans.push(Scan::clone(scan)),
-            Node::Shared(_) => self.reads_shared = true,
+            Node::Shared(..) => self.reads_shared = true,
             Node::Virtual(scan) => {
                 self.reads_catalog = true;
                 self.catalog_rows += scan.extent.rows as usize;
@@ -337,7 +366,7 @@ impl Survey {
         let mut is_foreign = false;
         rewrite_rel(rel, 0, &mut |expr, _| {
             is_foreign |= any(expr, &mut |node| match node {
-                Expr::Routine(_) if matches!(demand, Demand::First | Demand::VectorSearch) => true,
+                Expr::Routine(_) if matches!(demand, Demand::First | Demand::VectorSearch | Demand::Subquery) => true,
                 Expr::Routine(call) => !self.scans.iter().any(|scan| computes_in_place(call, &scan.shapes)),
                 // TABLESAMPLE has drawn its seed for one execution.
                 Expr::Call { function, .. } if std::ptr::eq(*function, functions::row_is_sampled()) => true,

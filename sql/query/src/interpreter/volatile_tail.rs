@@ -178,7 +178,7 @@ fn is_limited(rel: &Rel, shared: &[(usize, Rel)]) -> bool {
         Node::Limit { limit, .. } => limit.is_some(),
         Node::Project { input, .. } => is_limited(input, shared),
         Node::With { shared, body } => is_limited(body, shared),
-        Node::Shared(id) => shared.iter().any(|(known, rel)| known == id && is_limited(rel, &[])),
+        Node::Shared(id, _) => shared.iter().any(|(known, rel)| known == id && is_limited(rel, &[])),
         _ => false,
     }
 }

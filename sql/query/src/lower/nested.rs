@@ -9,6 +9,7 @@ use optimizer::{
 };
 use plan::Expr;
 use sql_error::SqlResult;
+use types::Datum;
 
 use super::{Lower, Lowered, Scope, schema_of, single, types_of};
 use crate::{
@@ -57,7 +58,8 @@ impl Lower<'_> {
         scope: &Scope,
     ) -> SqlResult<Lowered> {
         let schema = schema_of(output);
-        let filter = (!on.is_empty()).then(|| self.exprs(&schema).lower(&conjunction(on.to_vec()))).transpose()?;
+        let is_always = on.iter().all(|each| matches!(each, Expr::Constant { value: Datum::Bool(true), .. }));
+        let filter = (!is_always).then(|| self.exprs(&schema).lower(&conjunction(on.to_vec()))).transpose()?;
         let plan = Arc::new(self.subplan(right, scope, over));
         let operator = Lateral { plan, outer, filter, right_types: types_of(&right.columns) };
         Ok(self.above(left, operator, output, || {

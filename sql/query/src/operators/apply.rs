@@ -1,7 +1,7 @@
 //! Subqueries in expressions, evaluated for each input row.
 //!
-//! A subquery is planned anew for each combination of the outer values it reads, with those values as constants, so that
-//! it finds keys and indexes as a query of its own would. Answers are remembered, which also makes an uncorrelated
+//! Unless the row interpreter [runs it](super::batched_runs), a subquery is planned anew for each combination of the outer values it
+//! reads, with those values as constants, so that it finds keys and indexes as a query of its own would. Answers are remembered, which also makes an uncorrelated
 //! subquery run once, and only if there is a row to ask for it.
 
 use std::collections::BTreeMap;
@@ -23,14 +23,16 @@ use fragment::{Column, ColumnBuilder, batch_bytes, batch_rows, from_arrow};
 use functions::{Function, resolve_aggregate};
 use futures::{StreamExt, TryStreamExt};
 use optimizer::{
-    expr::{bind_outer, is_volatile, outer_columns, rewrite_rel},
+    expr::{bind_outer, is_fence, is_volatile, outer_columns, rewrite_rel},
     ir::Rel,
 };
+use settings::{Shortcut, Shortcuts};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{ArrayValue, Datum, Oid, SqlType, payload::encode_payload};
 
 use super::{
     Comparison, Inputs, Operator,
+    batched_runs::{BatchedRuns, Found},
     materialize::{Kept, RUNS_BEFORE},
     run_ahead::{self, RunAhead},
 };
@@ -58,6 +60,13 @@ pub(crate) struct Subplan {
     kept: Option<Kept>,
     runs: AtomicUsize,
     ahead: RunAhead,
+    batched: Option<BatchedRuns>,
+}
+
+/// The rows of a run that was made ahead of its turn.
+pub(super) enum Ahead {
+    Rows(Found),
+    Batches(SendableRecordBatchStream),
 }
 
 impl Subplan {
@@ -65,22 +74,40 @@ impl Subplan {
     pub(crate) fn new(statement: Arc<Statement>, mut rel: Rel, scope: Scope, outer: &[Oid]) -> Self {
         let columns = outer_columns(&mut rel);
         let mut answers_each = false;
-        rewrite_rel(&mut rel, 0, &mut |expr, _| answers_each |= !columns.is_empty() && is_volatile(expr));
+        rewrite_rel(&mut rel, 0, &mut |expr, _| {
+            answers_each |= !columns.is_empty() && is_volatile(expr) && !is_fence(expr)
+        });
         let columns = columns.into_iter().map(|at| (at, outer[at])).collect();
         let (kept, runs) =
             (Kept::of(&rel, &access::eval::Context { session: &statement.eval, params: &[] }), AtomicUsize::new(0));
         let ahead = RunAhead::of(&mut rel, &statement.queries.client);
-        Self { statement, rel, scope, outer: columns, arity: outer.len(), answers_each, kept, runs, ahead }
+        let is_batched =
+            kept.is_none() && !answers_each && Shortcuts::of(&statement.eval).allow(Shortcut::BatchedSubqueries);
+        let batched = is_batched.then(BatchedRuns::default);
+        Self { statement, rel, scope, outer: columns, arity: outer.len(), answers_each, kept, runs, ahead, batched }
     }
 
-    /// Whether several runs share their round trips.
+    /// Whether several runs can be made together.
     pub(super) fn runs_ahead(&self) -> bool {
-        self.kept.is_none() && !self.outer.is_empty() && self.ahead.is_on()
+        self.kept.is_none() && !self.outer.is_empty() && (self.batched.is_some() || self.ahead.is_on())
     }
 
-    /// See [`RunAhead::results`].
-    pub(super) async fn ahead(&self, rows: Vec<&OuterRow>, enough: usize) -> Vec<Option<SendableRecordBatchStream>> {
-        self.ahead.results(self, rows, enough).await
+    /// For each outer row, at least the `wanted` first rows of its run, or `None` if that has to wait for its turn.
+    pub(super) async fn ahead(&self, rows: Vec<&OuterRow>, wanted: Option<usize>) -> SqlResult<Vec<Option<Ahead>>> {
+        let mut results = Vec::new();
+        if let Some(batched) = &self.batched {
+            let outer: Vec<usize> = self.outer.iter().map(|(at, _)| *at).collect();
+            let found = batched.results(&self.statement, (&self.rel, &outer), &rows, wanted).await?;
+            results.extend(found.into_iter().map(|found| found.map(Ahead::Rows)));
+        }
+        results.resize_with(rows.len(), || None);
+        let open: Vec<usize> = (0..rows.len()).filter(|at| results[*at].is_none()).collect();
+        if open.len() > 1 && self.ahead.is_on() {
+            let rows = open.iter().map(|at| rows[*at]).collect();
+            let found = self.ahead.results(self, rows, wanted.unwrap_or(usize::MAX)).await;
+            open.into_iter().zip(found).for_each(|(at, found)| results[at] = found.map(Ahead::Batches));
+        }
+        Ok(results)
     }
 
     pub(crate) fn types(&self) -> Vec<Oid> {
@@ -121,7 +148,7 @@ impl Subplan {
 
 /// Values of the outer columns that a subquery reads.
 pub(crate) struct OuterRow {
-    values: Vec<Datum>,
+    pub(super) values: Vec<Datum>,
 }
 
 impl OuterRow {
@@ -169,7 +196,7 @@ enum Answer {
 }
 
 /// Rows of the runs that are ahead, by the identities of their outer rows.
-type Results = AHashMap<Vec<u8>, SendableRecordBatchStream>;
+type Results = AHashMap<Vec<u8>, Ahead>;
 
 struct Run {
     input: SendableRecordBatchStream,
@@ -233,7 +260,7 @@ impl Run {
         for row in 0..rows {
             if row % run_ahead::ROWS_MAX == 0 && rows > 1 && column.plan.runs_ahead() {
                 let next = (row..rows.min(row + run_ahead::ROWS_MAX)).filter(|row| asked(*row));
-                results = column.ahead(next.map(|row| &outer[row]).collect(), &self.answers[at]).await;
+                results = column.ahead(next.map(|row| &outer[row]).collect(), &self.answers[at]).await?;
             }
             if !asked(row) {
                 builder.append_null();
@@ -260,10 +287,11 @@ impl Run {
         let identity = outer.identity();
         if column.plan.answers_each || !self.answers[at].contains_key(&identity) {
             let rows = match results.remove(&identity) {
-                Some(rows) => rows,
-                None => column.plan.start(outer).await?,
+                Some(Ahead::Rows(rows)) => rows,
+                Some(Ahead::Batches(batches)) => column.read(batches).await?,
+                None => column.read(column.plan.start(outer).await?).await?,
             };
-            let answer = column.answer(rows).await?;
+            let answer = column.answer(rows)?;
             let bytes = identity.len() + answer.bytes();
             if self.answers[at].len() >= ANSWERS_MAX || self.memory.try_grow(bytes).is_err() {
                 self.answers.iter_mut().for_each(|answers| answers.clear());
@@ -286,6 +314,15 @@ impl Answer {
 }
 
 impl Ask {
+    /// The rows that suffice for an answer, unless it takes all.
+    fn wanted(&self) -> Option<usize> {
+        match self {
+            Self::Exists => Some(1),
+            Self::Scalar => Some(2),
+            Self::Array | Self::Compare { .. } => None,
+        }
+    }
+
     /// Values compared with the subquery's rows, for each row of a batch.
     fn inputs(&self, batch: &RecordBatch) -> SqlResult<Vec<Vec<Datum>>> {
         let Self::Compare { inputs, input_types, .. } = self else { return Ok(Vec::new()) };
@@ -299,37 +336,35 @@ impl Ask {
 
 impl SubqueryColumn {
     /// Runs the subquery for those of some outer rows that have no answer yet.
-    async fn ahead(&self, rows: Vec<&OuterRow>, known: &AHashMap<Vec<u8>, Answer>) -> Results {
+    async fn ahead(&self, rows: Vec<&OuterRow>, known: &AHashMap<Vec<u8>, Answer>) -> SqlResult<Results> {
         let mut rows: BTreeMap<Vec<u8>, &OuterRow> = rows.into_iter().map(|row| (row.identity(), row)).collect();
         rows.retain(|identity, _| !known.contains_key(identity));
-        let enough = if matches!(self.ask, Ask::Exists) { 1 } else { usize::MAX };
-        let results = self.plan.ahead(rows.values().copied().collect(), enough).await;
-        rows.into_keys().zip(results).filter_map(|(identity, result)| Some((identity, result?))).collect()
+        let results = self.plan.ahead(rows.values().copied().collect(), self.ask.wanted()).await?;
+        Ok(rows.into_keys().zip(results).filter_map(|(identity, result)| Some((identity, result?))).collect())
+    }
+
+    /// As many rows of a run as its answer takes.
+    async fn read(&self, batches: SendableRecordBatchStream) -> SqlResult<Found> {
+        let types = if matches!(self.ask, Ask::Exists) { Vec::new() } else { self.plan.types() };
+        collect(&self.plan.statement, batches, &types, self.ask.wanted()).await
     }
 
     /// What the subquery's rows for one outer row say.
-    async fn answer(&self, mut rows: SendableRecordBatchStream) -> SqlResult<Answer> {
-        let types = self.plan.types();
-        let statement = &self.plan.statement;
+    fn answer(&self, mut rows: Found) -> SqlResult<Answer> {
         Ok(match &self.ask {
-            Ask::Exists => Answer::Value(Datum::Bool(has_row(&mut rows).await?)),
-            Ask::Scalar => Answer::Value(single_value(&mut rows, &types).await?),
-            Ask::Array => Answer::Value(array_value(statement, self.sql_type, rows, &types).await?),
+            Ask::Exists => Answer::Value(Datum::Bool(!rows.is_empty())),
+            Ask::Scalar if rows.len() > 1 => return Err(more_than_one_row()),
+            Ask::Scalar => Answer::Value(rows.pop().map_or(Datum::Null, |mut row| row.swap_remove(0))),
+            Ask::Array => Answer::Value(collected_array(self.sql_type, &self.plan.types(), rows)?),
             Ask::Compare { operators, all, .. } => {
-                let values = collect(statement, rows, &types).await?;
-                Answer::Rows(Comparison::new(operators.clone(), *all, types, values)?)
+                Answer::Rows(Comparison::new(operators.clone(), *all, self.plan.types(), rows)?)
             }
         })
     }
 }
 
-async fn has_row(rows: &mut SendableRecordBatchStream) -> SqlResult<bool> {
-    while let Some(batch) = rows.next().await {
-        if batch.map_err(failed)?.num_rows() > 0 {
-            return Ok(true);
-        }
-    }
-    Ok(false)
+fn more_than_one_row() -> SqlError {
+    SqlError::new(SqlState::CardinalityViolation, "more than one row returned by a subquery used as an expression")
 }
 
 /// The one value of the one row; NULL for none.
@@ -338,8 +373,7 @@ pub(crate) async fn single_value(rows: &mut SendableRecordBatchStream, types: &[
     while let Some(batch) = rows.next().await {
         for mut row in batch_rows(types, &batch.map_err(failed)?)? {
             if value.is_some() {
-                let message = "more than one row returned by a subquery used as an expression";
-                return Err(SqlError::new(SqlState::CardinalityViolation, message));
+                return Err(more_than_one_row());
             }
             value = Some(row.swap_remove(0));
         }
@@ -347,14 +381,18 @@ pub(crate) async fn single_value(rows: &mut SendableRecordBatchStream, types: &[
     Ok(value.unwrap_or(Datum::Null))
 }
 
-/// All rows. They count against the statement's memory while they are read; whoever keeps them counts them again.
+/// The `wanted` first rows, or all. They count against the statement's memory while they are read; whoever keeps them counts them again.
 async fn collect(
     statement: &Statement,
     mut rows: SendableRecordBatchStream,
     types: &[Oid],
+    wanted: Option<usize>,
 ) -> SqlResult<Vec<Vec<Datum>>> {
     let (mut values, memory) = (Vec::new(), statement.reservation("Subquery"));
-    while let Some(batch) = rows.try_next().await.map_err(failed)? {
+    while let Some(left) = wanted.unwrap_or(usize::MAX).checked_sub(values.len()).filter(|left| *left > 0)
+        && let Some(batch) = rows.try_next().await.map_err(failed)?
+    {
+        let batch = batch.slice(0, left.min(batch.num_rows()));
         let row_bytes = size_of::<Vec<Datum>>() + types.len() * size_of::<Datum>();
         memory.try_grow(batch_bytes(&batch) + batch.num_rows() * row_bytes).map_err(failed)?;
         values.extend(batch_rows(types, &batch)?);
@@ -369,7 +407,7 @@ pub(crate) async fn array_value(
     rows: SendableRecordBatchStream,
     types: &[Oid],
 ) -> SqlResult<Datum> {
-    collected_array(sql_type, types, collect(statement, rows, types).await?)
+    collected_array(sql_type, types, collect(statement, rows, types, None).await?)
 }
 
 /// `ARRAY(SELECT …)`. Arrays become one of a dimension more, as `array_agg` makes it.

@@ -20,7 +20,7 @@ use futures::{
 };
 use optimizer::{
     ir::{self, Join, Node, Rel, constant},
-    optimize,
+    optimize::{self, estimate::SharedEstimate},
 };
 use plan::{Expr, SortKey};
 use sql_error::SqlResult;
@@ -139,8 +139,9 @@ impl Lookup {
                 Err(error) => tracing::debug!(sqlstate = ?error.state(), "a lookup join goes on without a bound"),
             }
         }
+        let rows = batches.iter().map(RecordBatch::num_rows).sum();
         let scope = self.scope.with(KEPT, Arc::new(Shared::ready(batches)));
-        let joined = self.spec.joined(&self.statement, conditions);
+        let joined = self.spec.joined(&self.statement, rows, conditions);
         Ok(planner::start_lookup(&self.statement, &scope, &joined)?.map_err(failed).boxed())
     }
 }
@@ -187,10 +188,10 @@ impl LookupKey {
 }
 
 impl LookupSpec {
-    /// The join over the kept rows, with the other side narrowed to the keys.
-    fn joined(&self, statement: &Arc<Statement>, conditions: Vec<Expr>) -> Rel {
+    /// The join over so many kept rows, with the other side narrowed to the keys.
+    fn joined(&self, statement: &Arc<Statement>, rows: usize, conditions: Vec<Expr>) -> Rel {
         let other = optimize::push(&statement.folding(), self.other.clone(), conditions);
-        let kept = Rel::new(Node::Shared(KEPT), self.kept.clone());
+        let kept = Rel::new(Node::Shared(KEPT, Some(SharedEstimate::counted(rows))), self.kept.clone());
         let (left, right) = if self.kept_left { (kept, other) } else { (other, kept) };
         let joined = Rel::join(self.kind, left, right, self.on.clone());
         let Some(keys) = self.order.clone() else { return joined };

@@ -141,7 +141,7 @@ fn share(rel: Rel, inputs: &mut Vec<(usize, Rel)>) -> Rel {
     let id = new_shared();
     let columns = rel.columns.clone();
     inputs.push((id, rel));
-    Rel::new(Node::Shared(id), columns)
+    Rel::shared(id, columns)
 }
 
 fn share_scans(rel: &mut Rel, inputs: &mut Vec<(usize, Rel)>) {
@@ -166,5 +166,5 @@ fn reads_table(rel: &Rel) -> bool {
 
 /// Whether a relation reads rows that others share: those are there already, and may be of a WITH inside of the subquery.
 fn reads_shared(rel: &Rel) -> bool {
-    matches!(rel.node, Node::Shared(_)) || rel.inputs().into_iter().any(reads_shared)
+    matches!(rel.node, Node::Shared(..)) || rel.inputs().into_iter().any(reads_shared)
 }

@@ -4,6 +4,7 @@
 //! physical plan.
 
 mod apply;
+mod batched_runs;
 mod compare;
 mod compute;
 mod each;

@@ -1,22 +1,26 @@
 //! Rows that are not stored: VALUES, system catalog tables, LATERAL.
 
-use std::sync::Arc;
+use std::{collections::VecDeque, sync::Arc};
 
 use arrow::{
     array::{ArrayRef, UInt32Array},
     compute::{concat_batches, take},
-    datatypes::SchemaRef,
+    datatypes::{Schema, SchemaRef},
     record_batch::{RecordBatch, RecordBatchOptions},
 };
-use datafusion::{execution::SendableRecordBatchStream, physical_expr::PhysicalExprRef};
+use datafusion::{
+    execution::SendableRecordBatchStream, physical_expr::PhysicalExprRef,
+    physical_plan::stream::RecordBatchStreamAdapter,
+};
 use fragment::{ColumnBuilder, from_arrow, null_array};
 use futures::{StreamExt, TryStreamExt, stream};
 use optimizer::virtual_tables::Wanted;
-use sql_error::SqlResult;
+use sql_error::{SqlError, SqlResult};
 use types::{Datum, Oid};
 
 use super::{
     Inputs, Operator, Subplan,
+    apply::Ahead,
     keys::{evaluate, relabel},
     run_ahead,
 };
@@ -167,12 +171,13 @@ struct LateralRun {
     filter: Option<PhysicalExprRef>,
     right_types: Vec<Oid>,
     schema: SchemaRef,
+    batch_rows: usize,
     /// The present left batch, its outer values and the present row.
     batch: Option<(RecordBatch, Vec<super::apply::OuterRow>, usize)>,
     right: Option<SendableRecordBatchStream>,
     matched: bool,
     /// The results for the next left rows, as far as they have run ahead.
-    ahead: std::vec::IntoIter<Option<SendableRecordBatchStream>>,
+    ahead: VecDeque<Option<Ahead>>,
 }
 
 impl Operator for Lateral {
@@ -188,10 +193,11 @@ impl Operator for Lateral {
             filter: self.filter.clone(),
             right_types: self.right_types.clone(),
             schema: Arc::clone(&inputs.schema),
+            batch_rows: inputs.batch_rows(),
             batch: None,
             right: None,
             matched: false,
-            ahead: Vec::new().into_iter(),
+            ahead: VecDeque::new(),
         };
         let batches = stream::try_unfold(run, |mut run| async move {
             let batch = run.next().await?;
@@ -234,16 +240,56 @@ impl LateralRun {
                 }
                 continue;
             };
-            if self.ahead.as_slice().is_empty() && *row + 1 < outer.len() && self.plan.runs_ahead() {
+            if self.ahead.is_empty() && *row + 1 < outer.len() && self.plan.runs_ahead() {
                 let next = outer[*row..].iter().take(run_ahead::ROWS_MAX).collect();
-                self.ahead = self.plan.ahead(next, usize::MAX).await.into_iter();
+                self.ahead = self.plan.ahead(next, None).await?.into();
             }
-            self.right = Some(match self.ahead.next().flatten() {
-                Some(rows) => rows,
+            if self.filter.is_none() && matches!(self.ahead.front(), Some(Some(Ahead::Rows(_)))) {
+                match self.joined_ahead()? {
+                    joined if joined.num_rows() > 0 => return Ok(Some(joined)),
+                    _ => continue,
+                }
+            }
+            self.right = Some(match self.ahead.pop_front().flatten() {
+                Some(Ahead::Batches(batches)) => batches,
+                Some(Ahead::Rows(rows)) => {
+                    let right = self.right_batch(&rows)?;
+                    Box::pin(RecordBatchStreamAdapter::new(right.schema(), stream::iter([Ok(right)])))
+                }
                 None => self.plan.start(&outer[*row]).await?,
             });
             self.matched = false;
         }
+    }
+
+    /// The next left rows whose right rows are there, joined in one batch. There is no condition.
+    fn joined_ahead(&mut self) -> SqlResult<RecordBatch> {
+        let Some(left) = self.batch.as_ref().map(|(left, ..)| left.clone()) else {
+            return Err(SqlError::internal("runs are ahead of no left rows"));
+        };
+        let (mut places, mut right) = (Vec::new(), Vec::new());
+        while right.len() < self.batch_rows
+            && let Some((.., row)) = self.batch
+            && let Some(Some(Ahead::Rows(mut rows))) =
+                self.ahead.pop_front_if(|next| matches!(next, Some(Ahead::Rows(_))))
+        {
+            if rows.is_empty() && self.outer {
+                rows.push(vec![Datum::Null; self.right_types.len()]);
+            }
+            places.resize(places.len() + rows.len(), row as u32);
+            right.append(&mut rows);
+            self.advance();
+        }
+        let places = UInt32Array::from(places);
+        let repeat = |column: &ArrayRef| take(column.as_ref(), &places, None).map_err(|error| from_arrow(&error));
+        let mut columns = left.columns().iter().map(repeat).collect::<SqlResult<Vec<_>>>()?;
+        columns.extend_from_slice(self.right_batch(&right)?.columns());
+        batch(&self.schema, columns, right.len())
+    }
+
+    fn right_batch(&self, rows: &[Vec<Datum>]) -> SqlResult<RecordBatch> {
+        let fields = &self.schema.fields()[self.schema.fields().len() - self.right_types.len()..];
+        batch_of(&Arc::new(Schema::new(fields.to_vec())), &self.right_types, rows)
     }
 
     fn advance(&mut self) {

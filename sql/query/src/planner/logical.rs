@@ -97,7 +97,7 @@ impl<'a> Logical<'a> {
         Ok(match &rel.node {
             Node::Values(rows) => Kind::Values(self.lower.values(&rel.columns, rows)?),
             Node::Virtual(scan) => Kind::Catalog((**scan).clone(), Vec::new()),
-            Node::Shared(id) => Kind::Shared(*id),
+            Node::Shared(id, _) => Kind::Shared(*id),
             Node::With { shared, .. } => Kind::With(shared.iter().map(|(id, _)| *id).collect()),
             Node::Recursive { id, step, distinct, .. } => {
                 Kind::Recursive { id: *id, step: Arc::new((**step).clone()), distinct: *distinct }
@@ -194,7 +194,7 @@ impl<'a> Logical<'a> {
 
     fn join(&mut self, rel: &'a Rel, kind: Join, sides: (&'a Rel, &'a Rel), on: &[Expr]) -> SqlResult<LogicalPlan> {
         let (left, right) = sides;
-        if let Some(spec) = lookup_join(kind, sides, on, self.lower) {
+        if let Some(spec) = lookup_join(kind, sides, on, self.lower, &self.estimator) {
             let kept = self.rel(if spec.kept_left { left } else { right })?;
             return self.extension(rel, Kind::Lookup(Arc::new(spec)), vec![kept]);
         }

@@ -3,10 +3,11 @@
 use access::eval;
 use functions::resolve_operator;
 use optimizer::{
+    expr::relabelled_column,
     ir::{Join, Node, Rel, Scan},
     optimize::{
         equality::{divide, equality_of},
-        estimate,
+        estimate::{self, Estimator},
         inequality::inequalities,
     },
     virtual_tables::VirtualScan,
@@ -26,16 +27,22 @@ pub(crate) const ROWS_PER_LOOKUP: f64 = 20.0;
 const ROWS_PER_KEY: f64 = 8.0;
 
 /// The join as a lookup, if that promises to be cheaper than reading both sides.
-pub(super) fn lookup_join(kind: Join, sides: (&Rel, &Rel), on: &[Expr], lower: Lower<'_>) -> Option<LookupSpec> {
+pub(super) fn lookup_join<'r>(
+    kind: Join,
+    sides: (&'r Rel, &'r Rel),
+    on: &[Expr],
+    lower: Lower<'_>,
+    estimator: &Estimator<'r>,
+) -> Option<LookupSpec> {
     let context = &lower.context();
     let promising = |&kept_left: &bool| {
         let (kept, other) = if kept_left { sides } else { (sides.1, sides.0) };
-        if matches!(kept.node, Node::Shared(KEPT)) || matches!(other.node, Node::Shared(_)) {
+        if matches!(kept.node, Node::Shared(KEPT, _)) || matches!(other.node, Node::Shared(..)) {
             return None;
         }
-        let few = Some(estimate::rows(kept)).filter(|few| *few <= (KEYS_MAX / 2) as f64)?;
+        let few = Some(estimator.rows(kept)).filter(|few| *few <= (KEYS_MAX / 2) as f64)?;
         let pays = |(key, cost): &(LookupKey, f64)| {
-            let fetched = few * cost / estimate::Estimator::default().distinct(&key.other, other);
+            let fetched = few * cost / estimator.distinct(&key.other, other);
             *cost >= few.max(1.0) * ROWS_PER_LOOKUP
                 && (key.values != Narrowing::All || !lower.prefers_scan(fetched, *cost))
         };
@@ -114,7 +121,7 @@ const MADE_AT_ONCE: f64 = 300.0;
 /// Cost of reading the table whose keys or index a condition on this expression would narrow, or of grouping all rows where
 /// it leaves few groups.
 pub(crate) fn indexed(rel: &Rel, expr: &Expr, context: &eval::Context<'_>) -> Option<f64> {
-    let Expr::Column { index, .. } = expr else { return None };
+    let index = &relabelled_column(expr)?;
     match &rel.node {
         Node::Scan(scan) => scan_indexed(scan, *index, &[], context),
         Node::Virtual(scan) => virtual_indexed(scan, *index, &[]),
@@ -145,7 +152,7 @@ pub(crate) fn indexed(rel: &Rel, expr: &Expr, context: &eval::Context<'_>) -> Op
             indexed(&aggregate.input, group, context).or_else(|| Some(estimate::rows(&aggregate.input)))
         }
         Node::Distinct { input, on } => {
-            let is_key = on.iter().any(|key| matches!(key, Expr::Column { index: at, .. } if at == index));
+            let is_key = on.iter().any(|key| relabelled_column(key) == Some(*index));
             is_key.then(|| indexed(input, expr, context).unwrap_or_else(|| estimate::rows(input)))
         }
         _ => None,

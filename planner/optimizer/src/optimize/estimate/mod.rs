@@ -1,8 +1,17 @@
 //! Estimated numbers of rows and values, for choosing between plans. ANALYZE gives what is known of tables.
+//!
+//! Conditions on one column are taken together, and different columns to be independent.
+
+mod column;
+mod combinations;
+mod distribution;
+mod join;
+mod selectivity;
 
 use std::{
     cell::{Cell, RefCell},
     marker::PhantomData,
+    sync::Arc,
 };
 
 use ahash::AHashMap;
@@ -10,11 +19,11 @@ use catalog::{IndexDescriptor, TableDescriptor};
 use plan::{Expr, SetOperator};
 use types::Datum;
 
-use super::selectivity::column_of_table;
+pub use self::distribution::Distribution;
+pub(super) use self::{column::ColumnEstimate, join::Keys};
 use crate::{
     expr::{columns_of, has_outer, is_volatile},
-    ir::{Join, Node, Rel, Scan, SetCall},
-    optimize::equality::divide,
+    ir::{Node, Rel, SetCall},
 };
 
 /// Rows of a table that was never analyzed.
@@ -29,6 +38,9 @@ const WORKING_ROWS: f64 = 10.0;
 /// Rows of a set-returning function whose arguments do not tell.
 const UNKNOWN_SET_ROWS: f64 = 10.0;
 
+/// The part of the smaller side of INTERSECT or EXCEPT that is taken to be in the other one.
+const SHARED_BY_SIDES: f64 = 0.5;
+
 /// The bit of a shared number that marks a working table. Numbers with a higher bit are none.
 const WORKING_BIT: u32 = 60;
 
@@ -41,8 +53,37 @@ const ROWS_MAX: f64 = 1e100;
 pub struct Estimator<'r> {
     /// By address, which stays the relation's while the tree is borrowed.
     rows: RefCell<AHashMap<*const Rel, f64>>,
+    columns: RefCell<AHashMap<(*const Rel, usize), ColumnEstimate>>,
     /// Invariant in the lifetime, so that no relation that lives shorter is estimated.
     tree: PhantomData<Cell<&'r Rel>>,
+}
+
+/// What the readers of a WITH query know of it.
+#[derive(Debug)]
+pub struct SharedEstimate {
+    rows: f64,
+    columns: Vec<ColumnEstimate>,
+}
+
+impl SharedEstimate {
+    pub(super) fn of(rel: &Rel) -> Arc<Self> {
+        let estimator = Estimator::default();
+        let columns = (0..rel.arity()).map(|index| estimator.column(rel, index)).collect();
+        Arc::new(Self { rows: estimator.rows(rel), columns })
+    }
+
+    /// Of rows that are there, and of which nothing else is known.
+    pub fn counted(rows: usize) -> Arc<Self> {
+        Arc::new(Self { rows: rows as f64, columns: Vec::new() })
+    }
+
+    /// Gives it to all that read the shared rows of a number.
+    pub(super) fn tell_readers(self: &Arc<Self>, id: usize, rel: &mut Rel) {
+        match &mut rel.node {
+            Node::Shared(read, estimate) if *read == id => *estimate = Some(Arc::clone(self)),
+            _ => rel.children_mut().into_iter().for_each(|child| self.tell_readers(id, child)),
+        }
+    }
 }
 
 /// Marks a shared number as that of the working table of a recursive term, which is optimized without the `Recursive` around it.
@@ -72,29 +113,24 @@ impl<'r> Estimator<'r> {
             Node::Empty => 0.0,
             Node::Scan(scan) => scan.tables().into_iter().map(|table| table_rows(table)).sum(),
             Node::Values(rows) => rows.len() as f64,
-            Node::Shared(id) if *id >> WORKING_BIT == 1 => WORKING_ROWS,
-            Node::Shared(_) => UNKNOWN_ROWS,
+            Node::Shared(_, Some(known)) => known.rows,
+            Node::Shared(id, _) if *id >> WORKING_BIT == 1 => WORKING_ROWS,
+            Node::Shared(..) => UNKNOWN_ROWS,
             Node::Virtual(scan) => scan.extent.rows,
             Node::With { body, .. } => self.rows(body),
             Node::Recursive { first, .. } => self.rows(first) * 10.0,
             Node::Join { kind, left, right, on } => self.join_rows(*kind, left, right, on),
             Node::Lateral { left, right, .. } => self.rows(left) * self.rows(right).min(10.0),
             Node::Filter { input, conditions } => {
-                self.rows(input)
-                    * conditions.iter().map(|condition| self.selectivity(condition, input)).product::<f64>()
+                let rows = self.rows(input);
+                (rows * self.selectivity_of_all(conditions, input)).max(rows.min(1.0))
             }
             Node::ProjectSet { input, functions, .. } => {
                 self.rows(input) * set_rows(functions).unwrap_or(UNKNOWN_SET_ROWS)
             }
-            Node::Aggregate(aggregate) => {
-                let groups = aggregate.groups.iter().map(|group| self.distinct(group, &aggregate.input));
-                groups.product::<f64>().min(self.rows(&aggregate.input)).max(1.0)
-            }
-            Node::Distinct { input, on } => {
-                let all = input.all_columns();
-                let keys = if on.is_empty() { &all } else { on };
-                keys.iter().map(|key| self.distinct(key, input)).product::<f64>().min(self.rows(input))
-            }
+            Node::Aggregate(aggregate) => self.groups(&aggregate.groups, &aggregate.input),
+            Node::Distinct { input, on } if on.is_empty() => self.groups(&input.all_columns(), input),
+            Node::Distinct { input, on } => self.groups(on, input),
             Node::Limit { input, limit, .. } => match limit {
                 Some(Expr::Constant { value: Datum::Int8(limit), .. }) => self.rows(input).min(*limit as f64),
                 Some(Expr::Constant { .. }) | None => self.rows(input),
@@ -102,7 +138,13 @@ impl<'r> Estimator<'r> {
                 Some(_) => self.rows(input),
             },
             Node::SetOperation { operator: SetOperator::Union, left, right, .. } => self.rows(left) + self.rows(right),
-            Node::SetOperation { left, .. } => self.rows(left),
+            Node::SetOperation { operator, all, left, right } => {
+                let of = |side: &'r Rel| if *all { self.rows(side) } else { self.groups(&side.all_columns(), side) };
+                match operator {
+                    SetOperator::Except => of(left) - of(left).min(of(right)) * SHARED_BY_SIDES,
+                    _ => of(left).min(of(right)) * SHARED_BY_SIDES,
+                }
+            }
             Node::Apply { input, .. }
             | Node::Project { input, .. }
             | Node::Window { input, .. }
@@ -110,65 +152,9 @@ impl<'r> Estimator<'r> {
         }
     }
 
-    /// Estimated rows of a join.
-    pub fn join_rows(&self, kind: Join, left: &'r Rel, right: &'r Rel, on: &[Expr]) -> f64 {
-        let (left_rows, right_rows) = (self.rows(left), self.rows(right));
-        let (equalities, rest) = divide(on, left.arity());
-        let others = 0.33_f64.powi(rest.len() as i32);
-        match kind {
-            Join::Semi | Join::Anti => {
-                let found = |equality: &crate::optimize::equality::Equality| {
-                    (self.distinct(&equality.right, right) / self.distinct(&equality.left, left)).min(1.0)
-                };
-                let fraction = equalities.iter().map(found).product::<f64>() * others;
-                left_rows * if kind == Join::Semi { fraction } else { (1.0 - fraction).max(0.1) }
-            }
-            _ => {
-                let most = |equality: &crate::optimize::equality::Equality| {
-                    self.distinct(&equality.left, left).max(self.distinct(&equality.right, right))
-                };
-                // The keys of one side have no more combinations than it has rows.
-                let keys = equalities.iter().map(most).product::<f64>().min(left_rows.max(right_rows)).max(1.0);
-                let inner = left_rows * right_rows / keys * others;
-                match kind {
-                    Join::Left => inner.max(left_rows),
-                    Join::Right => inner.max(right_rows),
-                    Join::Full => inner.max(left_rows + right_rows),
-                    _ => inner,
-                }
-            }
-        }
-    }
-
     /// Estimated number of different values of an expression.
     pub fn distinct(&self, expr: &Expr, rel: &'r Rel) -> f64 {
-        match expr {
-            Expr::Column { index, .. } => self.distinct_values(rel, *index),
-            Expr::Cast { input, .. } => self.distinct(input, rel),
-            _ if is_fixed(expr) => 1.0,
-            _ => (self.rows(rel) / 10.0).max(1.0),
-        }
-    }
-
-    /// Estimated number of different values of a column.
-    pub(super) fn distinct_values(&self, rel: &'r Rel, index: usize) -> f64 {
-        let rows = self.rows(rel).max(1.0);
-        let known = match column_of_table(rel, index) {
-            Some((scan, at)) => Some(scan_distinct(scan, at)),
-            None => match &rel.node {
-                Node::Aggregate(aggregate) => {
-                    aggregate.groups.get(index).map(|group| self.distinct(group, &aggregate.input))
-                }
-                Node::Project { input, exprs } => Some(self.distinct(&exprs[index], input)),
-                Node::ProjectSet { input, functions, .. } if index >= input.arity() => set_rows(functions),
-                Node::Virtual(scan) => scan.rows_of_value(index).map(|same| scan.extent.rows / same),
-                Node::Filter { input, .. } | Node::Sort { input, .. } if index < input.arity() => {
-                    Some(self.distinct_values(input, index))
-                }
-                _ => None,
-            },
-        };
-        known.unwrap_or(rows / 10.0).clamp(1.0, rows)
+        self.value(expr, rel).distinct.max(1.0)
     }
 }
 
@@ -208,22 +194,13 @@ fn array_length(array: &Expr) -> Option<f64> {
 }
 
 /// Whether an expression has one value throughout a statement: it is made of constants and parameters.
-pub(super) fn is_fixed(expr: &Expr) -> bool {
+pub(crate) fn is_fixed(expr: &Expr) -> bool {
     columns_of(expr).is_empty() && !has_outer(expr) && !is_volatile(expr)
 }
 
 /// Rows of a table.
 pub fn table_rows(table: &TableDescriptor) -> f64 {
     table.statistics.as_ref().map_or(UNKNOWN_ROWS, |known| (known.rows as f64).max(1.0))
-}
-
-/// Partitions are taken to share the values that repeat often, and to have their own otherwise.
-fn scan_distinct(scan: &Scan, at: usize) -> f64 {
-    let Some(members) = &scan.members else { return table_distinct(&scan.table, at) };
-    members.tables.iter().fold(0.0, |all: f64, member| {
-        let own = table_distinct(&member.table, member.places[at]);
-        if own * 10.0 < table_rows(&member.table) { all.max(own) } else { all + own }
-    })
 }
 
 /// Different values of a table's column.
@@ -270,7 +247,7 @@ mod tests {
 
     #[test]
     fn only_a_working_table_counts_as_few_rows() {
-        let shared = |id| rows(&Rel::new(Node::Shared(id), Vec::new()));
+        let shared = |id| rows(&Rel::shared(id, Vec::new()));
         assert_eq!([working_table(2), 2, usize::MAX].map(shared), [WORKING_ROWS, UNKNOWN_ROWS, UNKNOWN_ROWS]);
     }
 }
