@@ -82,6 +82,18 @@ def test_a_search_finds_the_nearest_in_four_round_trips(nodes, ids, condition):
         assert min(shapes.counted(connection, lambda: search(connection, VECTORS[-1], condition))[0] for _ in range(3)) <= 4
 
 
+def test_a_stable_routine_leaves_a_search_to_the_index(nodes):
+    with nodes[-1].connect() as connection:
+        body = "BEGIN RAISE NOTICE 'called'; RETURN 7; END"
+        connection.execute(f"CREATE FUNCTION my_label() RETURNS int LANGUAGE plpgsql STABLE AS $${body}$$")
+        calls: list[object] = []
+        connection.add_notice_handler(calls.append)
+        connection.execute("SET hnsw.ef_search = 1")
+        for query in VECTORS[ROWS:]:
+            assert search(connection, query, "label <> my_label()") == search(connection, query, "label <> 7")
+        assert len(calls) == len(VECTORS) - ROWS
+
+
 def test_the_setting_trades_recall(nodes):
     with nodes[-1].connect() as connection:
         connection.execute("SET hnsw.ef_search = 1")

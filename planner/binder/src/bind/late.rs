@@ -1,7 +1,8 @@
 //! What a select list computes only for the rows that come out.
 //!
 //! Volatile functions run after ORDER BY and LIMIT unless the order depends on them, and set-returning functions after
-//! ORDER BY: `SELECT nextval('s') FROM t ORDER BY a LIMIT 10` takes ten numbers, in order. The row that is sorted then has
+//! ORDER BY: `SELECT nextval('s') FROM t ORDER BY a LIMIT 10` takes ten numbers, in order. Routines and correlated subqueries
+//! wait for a LIMIT too, since they are costly. The row that is sorted then has
 //! the columns that they read, and a projection on top puts the select list together.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -52,7 +53,8 @@ impl Items<'_> {
         let sets_wait = sorted && self.needed.iter().all(|item| !calls_set(&self.exprs[*item]));
         for item in (0..self.visible).filter(|item| !self.needed.contains(item)) {
             let expr = &self.exprs[item];
-            if (sets_wait && calls_set(expr)) || ((sorted || limited) && is_volatile(expr)) {
+            let waits = if calls_set(expr) { sets_wait } else { limited && is_costly(expr) };
+            if waits || ((sorted || limited) && is_volatile(expr)) {
                 late.exprs.insert(item, expr.clone());
             }
         }
@@ -155,6 +157,15 @@ fn columns_with_types(expr: &Expr) -> BTreeMap<usize, SqlType> {
         _ => {}
     });
     columns
+}
+
+/// Whether an expression calls a routine, or runs a subquery for each row.
+fn is_costly(expr: &Expr) -> bool {
+    visit::any(expr, &|node, depth| match node {
+        Expr::Routine(_) => true,
+        Expr::Outer { depth: level, .. } => depth > 0 && *level == depth,
+        _ => false,
+    })
 }
 
 /// Whether an expression may have another value each time it is computed.

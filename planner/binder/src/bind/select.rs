@@ -118,15 +118,15 @@ impl Binder<'_> {
         let named = keys.iter().filter_map(item_of_key).map(|item| exprs[item].clone()).chain(groups).collect();
         (relation, width) = windowed(relation, width, windows, named, &mut exprs, &mut sets)?;
         let limits = self.limits(query, &scope)?;
+        // Whoever reads these columns may ask for the fields of a row.
+        for (field, expr) in fields.iter_mut().zip(&exprs).filter(|(_, expr)| matches!(expr, Expr::Row(_))) {
+            field.sql_type = self.row_type(self.shape_of(expr).unwrap_or_default());
+        }
         let mut late = Late::default();
         if query.locks.is_empty() {
             let needed = distinct.items(visible).into_iter().chain(keys.iter().filter_map(item_of_key)).collect();
             let split = Items { exprs: &mut exprs, fields: &mut fields, sets: &mut sets, visible, needed };
             late = split.postpone(!order_by.is_empty(), limits.limit.is_some() || limits.offset.is_some());
-        }
-        // Whoever reads these columns may ask for the fields of a row.
-        for (field, expr) in fields.iter_mut().zip(&exprs).filter(|(_, expr)| matches!(expr, Expr::Row(_))) {
-            field.sql_type = self.row_type(self.shape_of(expr).unwrap_or_default());
         }
         let spread = Spread::new(relation, width, sets);
         exprs.iter_mut().for_each(|expr| spread.place(expr));

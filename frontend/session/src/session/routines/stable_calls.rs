@@ -1,7 +1,8 @@
 //! Stable routines in conditions that an index can serve are called once, before the query is planned.
 //!
 //! Only the session can call a routine, so the planner cannot make a bound of `team = my_team()`. The call becomes a further
-//! parameter of the query, and its value a bound like any other.
+//! parameter of the query, and its value a bound like any other. A search in a vector index can call no routine at all, so over a
+//! table that has one, every such call is made early.
 //!
 //! # Invariants
 //! * What is computed early reads no column, so it tells nothing of rows that a policy hides. Conditions keep their order.
@@ -114,6 +115,16 @@ impl<'r> Hoister<'r> {
 
     fn relation(&mut self, relation: &mut Relation, is_bound: bool) {
         match relation {
+            Relation::Filter { input, condition } if has_vector_index(input) => {
+                self.relation(input, is_bound);
+                self.condition(condition, &[&**input], is_bound);
+                self.all_calls(condition);
+            }
+            Relation::Project { input, exprs, .. } if has_vector_index(input) => {
+                self.relation(input, is_bound);
+                self.operands(exprs, false);
+                exprs.iter_mut().for_each(|expr| self.all_calls(expr));
+            }
             Relation::Filter { input, condition } => {
                 self.relation(input, is_bound);
                 self.condition(condition, &[&**input], is_bound);
@@ -188,6 +199,15 @@ impl<'r> Hoister<'r> {
         } else {
             self.subqueries(operand, is_bound);
         }
+    }
+
+    /// Replaces the calls in an expression that have one value for the whole statement, also in its subqueries.
+    fn all_calls(&mut self, expr: &mut Expr) {
+        plan::visit::walk_mut(expr, 0, &mut |node, _| {
+            if let Some(parameter) = matches!(node, Expr::Routine(_)).then(|| self.parameter_for(node)).flatten() {
+                *node = parameter;
+            }
+        });
     }
 
     fn subqueries(&mut self, expr: &mut Expr, is_bound: bool) {
@@ -304,6 +324,17 @@ fn is_indexed(relation: &Relation, column: usize) -> bool {
         | Relation::Function { .. }
         | Relation::Virtual { .. }
         | Relation::Limit { .. } => false,
+    }
+}
+
+/// Whether a relation's rows come from a table with a vector index, through what a search in it can pass.
+fn has_vector_index(relation: &Relation) -> bool {
+    match relation {
+        Relation::Scan(scan) => scan.table.indexes.iter().any(|index| index.codebook.is_some()),
+        Relation::Derived { query, .. } => has_vector_index(&query.body),
+        Relation::Join { left, right, .. } => has_vector_index(left) || has_vector_index(right),
+        Relation::Filter { input, .. } | Relation::Project { input, .. } => has_vector_index(input),
+        _ => false,
     }
 }
 
