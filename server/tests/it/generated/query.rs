@@ -14,6 +14,20 @@ const JOINED_ROWS_MAX: usize = 500;
 pub(super) struct Column {
     pub(super) text: String,
     pub(super) of: Type,
+    /// A condition has left out the rows in which it is 0.
+    pub(super) is_divisor: bool,
+}
+
+impl Column {
+    fn new(text: String, of: Type) -> Self {
+        Self { text, of, is_divisor: false }
+    }
+}
+
+/// The same columns, of which one is known not to be 0.
+pub(super) fn with_divisor(columns: &[Column], divisor: &str) -> Vec<Column> {
+    let marked = |column: &Column| Column { is_divisor: column.is_divisor || column.text == divisor, ..column.clone() };
+    columns.iter().map(marked).collect()
 }
 
 /// An item of FROM.
@@ -83,12 +97,10 @@ impl Generator {
                 let value = self.column(&table_columns(&alias), of);
                 format!("(SELECT {value} FROM q {alias} WHERE {alias}.id = {})", self.column(outer, Type::Int))
             }
-            _ => format!(
-                "(SELECT {} FROM {}{})",
-                self.aggregate(&from.columns, of),
-                from.text,
-                self.filter(&from, outer)
-            ),
+            _ => {
+                let (filter, columns) = self.filter(&from, outer);
+                format!("(SELECT {} FROM {}{filter})", self.aggregate(&columns, of), from.text)
+            }
         }
     }
 
@@ -116,13 +128,13 @@ impl Generator {
     fn select(&self, outer: &[Column], types: &[Type], tables: usize) -> String {
         let dice = &self.dice;
         let from = self.from(outer, 1 + dice.below(tables) + usize::from(tables > 2 && dice.percent(10)));
-        let filter = self.filter(&from, outer);
+        let (filter, columns) = self.filter(&from, outer);
         let (items, grouping): (Vec<String>, String) = if dice.percent(28) {
-            self.grouped(&from.columns, types)
+            self.grouped(&columns, types)
         } else {
-            let scope = if dice.percent(15) { [&from.columns[..], outer].concat() } else { from.columns.clone() };
-            let item = |of: &Type| match *of == Type::Int && dice.percent(6) {
-                true => self.window(&from.columns),
+            let scope = if dice.percent(15) { [&columns[..], outer].concat() } else { columns.clone() };
+            let item = |of: &Type| match *of == Type::Int && dice.percent(10) {
+                true => self.window(&columns),
                 false => self.value(&scope, *of, 2),
             };
             (types.iter().map(item).collect(), String::new())
@@ -136,7 +148,7 @@ impl Generator {
     fn grouped(&self, scope: &[Column], types: &[Type]) -> (Vec<String>, String) {
         let dice = &self.dice;
         let keys = if dice.percent(70) { dice.some(2, || dice.pick(scope).clone()) } else { Vec::new() };
-        let aggregates = types.iter().map(|of| Column { text: self.aggregate(scope, *of), of: *of });
+        let aggregates = types.iter().map(|of| Column::new(self.aggregate(scope, *of), *of));
         let columns: Vec<Column> = keys.iter().cloned().chain(aggregates).collect();
         let list = keys.iter().map(|key| key.text.as_str()).collect::<Vec<_>>().join(", ");
         let mut clauses = match dice.below(10) {
@@ -150,17 +162,32 @@ impl Generator {
         (types.iter().map(|of| self.flat(|| self.value(&columns, *of, 1))).collect(), clauses)
     }
 
-    /// WHERE, which compares with the outer row if there is one.
-    fn filter(&self, from: &Source, outer: &[Column]) -> String {
+    /// WHERE, which compares with the outer row if there is one, and the columns of the rows that pass.
+    fn filter(&self, from: &Source, outer: &[Column]) -> (String, Vec<Column>) {
         let (dice, mut conditions) = (&self.dice, Vec::new());
-        if !outer.is_empty() {
-            conditions.push(self.link(&from.columns, outer));
+        let mut passed = from.columns.clone();
+        let (own, other) = (self.column(&from.columns, Type::Int), self.column(&from.columns, Type::Int));
+        // Zeros are left out by a correlation, by a condition of the column itself, or by one of a column that it is joined with.
+        let guard = match self.divisor(outer) {
+            Some(divisor) if dice.percent(70) => Some(format!("{own} = {divisor}")),
+            _ => {
+                conditions.extend((!outer.is_empty()).then(|| self.link(&from.columns, outer)));
+                match dice.below(100) {
+                    0..16 => Some(format!("{own} <> 0")),
+                    16..20 => Some(format!("{own} = {other} AND {other} > 0")),
+                    _ => None,
+                }
+            }
+        };
+        if let Some(guard) = guard {
+            conditions.push(guard);
+            passed = with_divisor(&passed, &own);
         }
-        if dice.percent(if outer.is_empty() { 70 } else { 35 }) {
+        if dice.percent(if conditions.is_empty() { 70 } else { 35 }) {
             let scope = if dice.percent(30) { [&from.columns[..], outer].concat() } else { from.columns.clone() };
             conditions.push(self.condition(&scope, 2));
         }
-        if conditions.is_empty() { String::new() } else { format!(" WHERE {}", conditions.join(" AND ")) }
+        (if conditions.is_empty() { String::new() } else { format!(" WHERE {}", conditions.join(" AND ")) }, passed)
     }
 
     /// A comparison between two sides, mostly an equality.
@@ -244,9 +271,9 @@ impl Generator {
 }
 
 fn table_columns(alias: &str) -> Vec<Column> {
-    COLUMNS.iter().map(|(name, of)| Column { text: format!("{alias}.{name}"), of: *of }).collect()
+    COLUMNS.iter().map(|(name, of)| Column::new(format!("{alias}.{name}"), *of)).collect()
 }
 
 fn numbered_columns(alias: &str, types: &[Type]) -> Vec<Column> {
-    types.iter().enumerate().map(|(at, of)| Column { text: format!("{alias}.c{at}"), of: *of }).collect()
+    types.iter().enumerate().map(|(at, of)| Column::new(format!("{alias}.c{at}"), *of)).collect()
 }

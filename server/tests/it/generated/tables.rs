@@ -1,4 +1,4 @@
-//! The tables that generated queries read: few values, so that rows meet, and many NULLs.
+//! The tables that generated queries read: few values, so that rows meet, and many NULLs. In some columns most rows have one value.
 
 use super::dice::Dice;
 
@@ -36,7 +36,13 @@ pub(super) const TABLES: [Table; 5] = [
     Table { name: "q", rows: 20, key: "id", indexes: &["b, a", "s", "id DESC, a"], sharding: "colocate_with = 'p'" },
     Table { name: "r", rows: 8, key: "n, id", indexes: &["d DESC"], sharding: "shards = 8" },
     Table { name: "tiny", rows: 2, key: "id", indexes: &[], sharding: "" },
-    Table { name: "big", rows: 150, key: "id", indexes: &["a", "n, s", "id, b"], sharding: "colocate_with = 'p'" },
+    Table { name: "big", rows: 320, key: "id", indexes: &["a", "n, s", "id, b"], sharding: "colocate_with = 'p'" },
+];
+
+/// Routines that the session runs: one that returns its argument, and one that fails for 0.
+const ROUTINES: [&str; 2] = [
+    "same(x bigint) RETURNS bigint LANGUAGE plpgsql STABLE AS 'BEGIN RETURN x; END'",
+    "quotient(x bigint) RETURNS bigint LANGUAGE plpgsql STABLE AS 'BEGIN RETURN 12 / x; END'",
 ];
 
 pub(super) fn literal(dice: &Dice, of: Type) -> String {
@@ -53,16 +59,20 @@ pub(super) fn statements(seed: u64, sharded: bool) -> Vec<String> {
     let dice = Dice::new(!seed);
     let names: Vec<_> = TABLES.iter().map(|table| table.name).collect();
     let mut statements = vec![format!("DROP TABLE IF EXISTS {}", names.join(", "))];
+    statements.extend(ROUTINES.map(|routine| format!("CREATE OR REPLACE FUNCTION {routine}")));
     for Table { name, rows, key, indexes, sharding } in TABLES {
         let options = if sharded && !sharding.is_empty() { format!(" WITH ({sharding})") } else { String::new() };
-        let columns = "id int, a int, b bigint, n int NOT NULL, s text, d numeric(6, 2), f bool";
+        let text = dice.pick(&["text", "varchar", "varchar(4)"]);
+        let columns = format!("id int, a int, b bigint, n int NOT NULL, s {text}, d numeric(6, 2), f bool");
         statements.push(format!("CREATE TABLE {name} ({columns}, PRIMARY KEY ({key})){options}"));
         statements.extend(indexes.iter().map(|columns| format!("CREATE INDEX ON {name} ({columns})")));
-        let value = |(column, of): &(&str, Type)| match *column != "n" && dice.percent(25) {
-            true => "NULL".to_owned(),
-            false => literal(&dice, *of),
+        let common = COLUMNS.map(|(_, of)| dice.percent(20).then(|| literal(&dice, of)));
+        let value = |at: usize| match (COLUMNS[at], &common[at]) {
+            (_, Some(common)) if dice.percent(75) => common.clone(),
+            ((column, _), _) if column != "n" && dice.percent(25) => "NULL".to_owned(),
+            ((_, of), _) => literal(&dice, of),
         };
-        let row = |id| format!("({id}, {})", COLUMNS[1..].iter().map(value).collect::<Vec<_>>().join(", "));
+        let row = |id| format!("({id}, {})", (1..COLUMNS.len()).map(value).collect::<Vec<_>>().join(", "));
         let rows: Vec<_> = (0..rows).filter(|_| dice.percent(75)).map(row).collect();
         statements.extend((!rows.is_empty()).then(|| format!("INSERT INTO {name} VALUES {}", rows.join(", "))));
         // Plans differ with what is known.
