@@ -102,8 +102,8 @@ def drop(url: str) -> None:
 
 
 @contextmanager
-def loaded(url: str, rows: int, shards: int, timeout: float, is_wide: bool) -> Iterator[Session]:
-    """A session on newly loaded tables without statistics, which are dropped afterwards."""
+def empty(url: str) -> Iterator[psycopg.Connection]:
+    """A connection to a new database, which is dropped afterwards."""
     drop(url)
     with psycopg.connect(url, autocommit=True) as connection:
         # ShardDB compares text by bytes.
@@ -113,12 +113,19 @@ def loaded(url: str, rows: int, shards: int, timeout: float, is_wide: bool) -> I
             connection.execute("SET timezone = 'UTC'")
             # Compiling a misestimated plan would make PostgreSQL's time grow, and so excuse a cliff.
             connection.execute("SET jit = off")
-            for statement in workload.wide_schema(rows) if is_wide else []:
-                connection.execute(statement)
-            if shards > 1:
-                connection.execute(f"SET sharddb.default_shards = {shards}")
-            for statement in workload.schema(rows):
-                connection.execute(statement)
-            yield Session(connection, timeout)
+            yield connection
     finally:
         drop(url)
+
+
+@contextmanager
+def loaded(url: str, rows: int, shards: int, timeout: float, is_wide: bool) -> Iterator[Session]:
+    """A session on newly loaded tables without statistics, which are dropped afterwards."""
+    with empty(url) as connection:
+        for statement in workload.wide_schema(rows) if is_wide else []:
+            connection.execute(statement)
+        if shards > 1:
+            connection.execute(f"SET sharddb.default_shards = {shards}")
+        for statement in workload.schema(rows):
+            connection.execute(statement)
+        yield Session(connection, timeout)
