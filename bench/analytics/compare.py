@@ -1,9 +1,10 @@
 """Times a suite of analytic queries. The steps are:
 
-load   generates the tables, and times COPY, CREATE INDEX and ANALYZE
-query  runs each query three times; reports ShardDB's first run, and the best of the other two for each system
-fresh  changes 1 % of the rows, then runs each query once on ShardDB beside a writer
-mixed  runs TPC-B on ShardDB, in turn alone and while the queries loop
+load       generates the tables, and times COPY, CREATE INDEX and ANALYZE
+query      runs each query three times; reports ShardDB's first run, and the best of the other two for each system
+estimates  reports by what factor the operators' estimated rows differ from their true rows
+fresh      changes 1 % of the rows, then runs each query once on ShardDB beside a writer
+mixed      runs TPC-B on ShardDB, in turn alone and while the queries loop
 """
 
 import argparse
@@ -22,6 +23,7 @@ from typing import Any
 
 import duckdb
 import psycopg
+from estimates import report_estimates
 
 ROWS_PER_SCALE = 3_000_000
 
@@ -150,9 +152,10 @@ def mixed(suite: Suite, url: str) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("suite", choices=["tpch", "clicks", "retail"])
+    parser.add_argument("suite", choices=["tpch", "clicks", "retail", "star"])
     parser.add_argument("--scale", type=float, default=1)
-    parser.add_argument("--steps", nargs="+", choices=["load", "query", "fresh", "mixed"], default=["load", "query"])
+    steps = ["load", "query", "estimates", "fresh", "mixed"]
+    parser.add_argument("--steps", nargs="+", choices=steps, default=["load", "query"])
     parser.add_argument("--writer-rate", type=int, default=50, help="transactions a second in the step fresh")
     parser.add_argument("--alone", action="store_true", help="without PostgreSQL and DuckDB")
     parser.add_argument("--postgresql", metavar="URL")
@@ -177,6 +180,8 @@ def main() -> None:
             systems["DuckDB"] = suite.duckdb(Path(folder))
     if "query" in options.steps:
         query(suite, systems)
+    if "estimates" in options.steps:
+        report_estimates(suite.queries, {name: each for name, each in systems.items() if name != "DuckDB"})
     if "fresh" in options.steps:
         fresh(suite, options.sharddb, systems["PostgreSQL"], options.writer_rate)
     if "mixed" in options.steps:
