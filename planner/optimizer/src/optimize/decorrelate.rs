@@ -23,7 +23,7 @@ use super::{
     without_unread,
 };
 use crate::{
-    expr::{has_outer, is_volatile, only_if, rewrite, rewrite_rel, substitute},
+    expr::{has_outer, is_fence, is_volatile, only_if, rewrite, rewrite_rel, substitute},
     fallible::{may_fail, rel_may_fail},
     ir::{Aggregate, Call, CallKind, Column, Join, Node, Rel, constant},
     optimize::equality::divide,
@@ -237,9 +237,10 @@ fn as_join<'e>(
     Some((number, join))
 }
 
+/// A fence does not count: it stays where it is, and what a join takes out of a subquery is computed above it.
 pub(super) fn has_volatile(rel: &Rel) -> bool {
     let mut found = false;
-    rewrite_rel(&mut rel.clone(), 0, &mut |expr, _| found |= is_volatile(expr));
+    rewrite_rel(&mut rel.clone(), 0, &mut |expr, _| found |= is_volatile(expr) && !is_fence(expr));
     found
 }
 
