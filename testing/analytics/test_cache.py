@@ -53,6 +53,15 @@ def test_it_is_built_by_scans_and_survives_writes(node):
     eventually("its size", lambda: node.value("SELECT sum(columnar_bytes) > 0 FROM sharddb.shards"))
 
 
+def test_a_scan_caches_other_narrow_columns_too(node):
+    node.sql(f"{TABLE}; ALTER TABLE t ADD more int DEFAULT 5; ANALYZE t")
+    assert cached_rows(node) == 0
+    narrow, wide = "SELECT sum(price), max(kind), sum(more) FROM t", "SELECT max(note) FROM t"
+    assert [cached_rows(node, query) for query in [narrow, wide, wide]] == [ROWS, 0, ROWS]
+    with node.connect() as connection:
+        both_ways(connection, narrow)
+
+
 def test_changes_of_few_rows_find_them_in_the_cache(node):
     node.sql(f"{TABLE}; CREATE TABLE wanted AS SELECT generate_series(0, 99, 3) n; ANALYZE t, wanted")
     change = "UPDATE t SET price = price + 1 WHERE {} AND n + 0 IN (SELECT n FROM wanted) RETURNING id, price"

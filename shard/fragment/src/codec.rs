@@ -234,6 +234,7 @@ fn encode_scan(spec: &ScanSpec) -> wire::Scan {
         limit: spec.limit.map(|limit| limit as u64),
         columnar: spec.columnar,
         remote: spec.remote.clone(),
+        read_ahead: spec.read_ahead.iter().filter(|_| spec.columnar).map(|it| it.to_wire(String::new())).collect(),
     }
 }
 
@@ -247,6 +248,7 @@ fn decode_scan(buf: &[u8]) -> SqlResult<ScanSpec> {
         spans: message.spans.into_iter().map(|span| (span.start.to_vec(), span.end.to_vec())).collect(),
         limit: message.limit.map(|limit| limit as usize),
         columnar: message.columnar && message.limit.is_none(),
+        read_ahead: message.read_ahead.iter().map(ScanColumn::from_wire).collect::<SqlResult<_>>()?,
         remote: message.remote,
     })
 }

@@ -33,6 +33,8 @@ pub struct ScanSpec {
     pub limit: Option<usize>,
     /// The rows are many, so the shard's columnar cache should hold them. Never with a limit. Older nodes ignore it with a key.
     pub columnar: bool,
+    /// Other columns that the cache may take while it reads the rows. Older nodes ignore them.
+    pub read_ahead: Vec<ScanColumn>,
     /// If there are any, the leaf is an exchange: it gives their rows and has no spans.
     pub remote: Vec<RemoteFragment>,
 }

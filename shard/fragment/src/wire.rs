@@ -79,6 +79,8 @@ pub(crate) struct Scan {
     pub(crate) columnar: bool,
     #[prost(message, repeated, tag = "7")]
     pub(crate) remote: Vec<crate::RemoteFragment>,
+    #[prost(message, repeated, tag = "8")]
+    pub(crate) read_ahead: Vec<ScanColumn>,
 }
 
 /// A column of a leaf.

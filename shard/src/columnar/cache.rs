@@ -235,6 +235,11 @@ impl ColumnarCache {
         if self.files.has_room() { self.memory.has_room_for_region() } else { self.memory.has_room_for_column(0) }
     }
 
+    /// Whether more columns would go to a file, and so take no memory until they are read.
+    pub(crate) fn has_room_in_files(&self) -> bool {
+        self.files.has_room()
+    }
+
     /// What a reader at a timestamp can use at a key.
     pub(crate) fn find(&self, key: &[u8], ticket: Ticket, ts: Timestamp) -> Found {
         let mut state = self.state.lock();

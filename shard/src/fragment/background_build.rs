@@ -34,7 +34,7 @@ fn step(shared: &Shared, wanted: &ScannedSpan, ts: Timestamp) -> Option<Vec<u8>>
     let ticket = cache.track(&[(span.start.clone(), span.end.clone())]);
     let view = &shared.empty_spans.view(&span, ts);
     let find = |key: &[u8]| out_of_line::find(view, &Values::new(), key).map_err(failed);
-    let segments = Segments { cache, ticket, view, find: &find, columns: &columns, with_key: false };
+    let segments = Segments { cache, ticket, view, find: &find, columns: &columns, read_ahead: &[], with_key: false };
     for _ in 0..STEP_SEGMENTS {
         if span.start < span.end {
             span.start = segments.warm(&span)?;

@@ -127,7 +127,7 @@ struct LeafRows {
     reader: SpanReader,
     builder: RowsBuilder,
     columns: Vec<ScanColumn>,
-    with_key: bool,
+    spec: Arc<ScanSpec>,
     selection: Selection,
     by_batch: bool,
     /// Rows of a full batch.
@@ -153,7 +153,7 @@ impl LeafRows {
             reader,
             builder,
             columns,
-            with_key: spec.with_key,
+            spec: Arc::clone(spec),
             selection: leaf.selection().clone(),
             by_batch,
             rows,
@@ -189,7 +189,8 @@ impl LeafRows {
         if let Some(rest) = self.rest.take() {
             return self.first_of(&rest);
         }
-        if let Some(scanned) = self.reader.read_segment(&self.columns, self.with_key, &self.selection)? {
+        let columns = (&self.columns[..], &self.spec.read_ahead[..]);
+        if let Some(scanned) = self.reader.read_segment(columns, self.spec.with_key, &self.selection)? {
             self.scanned += scanned.rows as u64;
             self.cached += if scanned.was_cached { scanned.rows as u64 } else { 0 };
             return if self.rows < SEGMENT_ROWS { self.first_of(&scanned.batch) } else { Ok(scanned.batch) };

@@ -19,6 +19,9 @@ use crate::{
     mvcc::{Direction, ReadView},
 };
 
+/// Columns that a pass over the rows decodes beside those that are asked for. Together they cost about as much as another pass.
+const READ_AHEAD_MAX: usize = 16;
+
 /// What reading a segment takes.
 pub(super) struct Segments<'a> {
     pub(super) cache: &'a ColumnarCache,
@@ -26,6 +29,8 @@ pub(super) struct Segments<'a> {
     pub(super) view: &'a ReadView,
     pub(super) find: FindValue<'a>,
     pub(super) columns: &'a [ScanColumn],
+    /// Others that later scans may want.
+    pub(super) read_ahead: &'a [ScanColumn],
     /// The rows' keys follow the columns.
     pub(super) with_key: bool,
 }
@@ -80,12 +85,18 @@ impl Segments<'_> {
     ///
     /// It reads more than the scan has asked for, so a failure is not the scan's: that finds its own by reading the rows.
     fn build(&self, found: &Found, span: &Span) -> Option<(Arc<Segment>, Vec<u8>)> {
-        let built = match &found.segment {
+        let missing = self.missing_columns(found.segment.as_ref().map(|(segment, _)| &**segment));
+        let (whole, built) = match &found.segment {
             None => {
-                self.encode(Span::new(span.start.clone(), found.span.end.clone().min(span.end.clone())), self.columns)
+                let whole = Span::new(span.start.clone(), found.span.end.clone().min(span.end.clone()));
+                (whole.clone(), self.encode(whole, &missing))
             }
-            Some((old, changes)) => self.encode_again(&found.span, old, changes.is_empty()),
+            Some((old, changes)) => {
+                (found.span.clone(), self.encode_again(&found.span, old, missing, changes.is_empty()))
+            }
         };
+        // Another column may not decode: it was dropped, has another type now, or is damaged.
+        let built = built.or_else(|_| self.encode(whole, self.columns));
         let Built { segment, span, newer } =
             built.inspect_err(|error| tracing::debug!(sqlstate = error.code(), "could not build a segment")).ok()?;
         let (segment, end) = (Arc::new(segment), span.end.clone());
@@ -95,9 +106,24 @@ impl Segments<'_> {
         Some((segment, end))
     }
 
-    fn encode_again(&self, span: &Span, old: &Segment, is_unchanged: bool) -> SqlResult<Built> {
-        let mut columns: Vec<ScanColumn> =
-            self.columns.iter().filter(|column| old.column(column).is_none()).cloned().collect();
+    /// The scan's columns that a segment lacks. If there are any, and files can take more, also some that are read ahead.
+    fn missing_columns(&self, segment: Option<&Segment>) -> Vec<ScanColumn> {
+        let lacks = |column: &&ScanColumn| segment.is_none_or(|segment| segment.column(column).is_none());
+        let mut missing: Vec<ScanColumn> = self.columns.iter().filter(lacks).cloned().collect();
+        if (segment.is_none() || !missing.is_empty()) && self.cache.has_room_in_files() {
+            missing.extend(self.read_ahead.iter().filter(lacks).take(READ_AHEAD_MAX).cloned());
+        }
+        missing
+    }
+
+    /// A segment with some columns beside those of an old one.
+    fn encode_again(
+        &self,
+        span: &Span,
+        old: &Segment,
+        mut columns: Vec<ScanColumn>,
+        is_unchanged: bool,
+    ) -> SqlResult<Built> {
         let is_replaced = |old: &ScanColumn, new: &[ScanColumn]| new.iter().any(|new| new.id == old.id);
         if is_unchanged && !old.columns().any(|column| is_replaced(column, &columns)) {
             let mut built = self.encode(span.clone(), &columns)?;
@@ -108,8 +134,7 @@ impl Segments<'_> {
         }
         let kept: Vec<ScanColumn> = old.columns().filter(|column| !is_replaced(column, &columns)).cloned().collect();
         columns.extend(kept);
-        // A column that was dropped, or has another type now, may not decode any more.
-        self.encode(span.clone(), &columns).or_else(|_| self.encode(span.clone(), self.columns))
+        self.encode(span.clone(), &columns)
     }
 
     /// Reads the first rows of a span from the snapshot.

@@ -124,7 +124,7 @@ impl SpanReader {
     /// The next rows from the columnar cache. `None` if [`Self::read_row`] has to read some first.
     pub(super) fn read_segment(
         &mut self,
-        columns: &[ScanColumn],
+        (columns, read_ahead): (&[ScanColumn], &[ScanColumn]),
         with_key: bool,
         selection: &Selection,
     ) -> SqlResult<Option<Scanned>> {
@@ -135,7 +135,7 @@ impl SpanReader {
         let Some(mut next) = self.spans.pop_front() else { return Ok(None) };
         if next.writers.is_empty() && next.span.start < next.span.end {
             let find = |key: &[u8]| out_of_line::find(view, &self.own, key).map_err(failed);
-            let segments = Segments { cache, ticket: *ticket, view, find: &find, columns, with_key };
+            let segments = Segments { cache, ticket: *ticket, view, find: &find, columns, read_ahead, with_key };
             let (end, scanned) = segments.read(&next.span, &next.overlay, selection)?;
             if end < next.span.end {
                 let overlay = next.overlay.split_off(&end[..]);

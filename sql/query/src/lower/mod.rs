@@ -133,10 +133,14 @@ impl<'a> Lower<'a> {
         Ok(Lowered { plan: Arc::new(RepartitionExec::try_new(plan, by_keys).map_err(crate::context::failed)?), note })
     }
 
+    fn fits_columnar_cache(&self, rows: f64) -> bool {
+        rows * CACHED_ROW_BYTES <= self.statement.queries.columnar_bytes as f64
+    }
+
     /// Whether scanning so many rows from the columnar cache is faster than fetching some of them by their keys.
     pub(crate) fn prefers_scan(&self, fetched: f64, scanned: f64) -> bool {
-        let fits = scanned * CACHED_ROW_BYTES <= self.statement.queries.columnar_bytes as f64;
-        fits && self.statement.columnar != Some(false)
+        self.fits_columnar_cache(scanned)
+            && self.statement.columnar != Some(false)
             && fetched >= FETCHED_ROWS_MIN.max(scanned / CACHED_ROWS_PER_FETCH)
     }
 

@@ -6,8 +6,9 @@ use access::{
     paths::{FETCH_COST, Path},
     relation_counts::Counted,
 };
+use ahash::AHashSet;
 use arrow::datatypes::Schema;
-use catalog::SystemColumn;
+use catalog::{ColumnDescriptor, SystemColumn};
 use datafusion::physical_plan::{ExecutionPlan, empty::EmptyExec};
 use fragment::{ScanColumn, ScanLeaf, ScanSpec};
 use optimizer::{
@@ -36,6 +37,8 @@ const FETCHED_KEYS_MAX: usize = 128;
 const CACHED_TABLE_ROWS_MIN: f64 = 1500.0;
 /// A scan for rows to lock or change uses it if at most this share of them passes its filter. More changes would soon outdate its segments.
 const CHANGED_SHARE_MAX: f64 = 0.02;
+/// Average width up to which a column is read ahead: numbers, times, UUIDs and short labels.
+const NARROW_BYTES_MAX: u32 = 32;
 
 impl Lower<'_> {
     pub(crate) fn unit(&self) -> SqlResult<Lowered> {
@@ -84,8 +87,15 @@ impl Lower<'_> {
             && (!scan.with_key || passing() <= rows * CHANGED_SHARE_MAX);
         let columnar = !path.names_keys && self.statement.columnar.unwrap_or(pays);
         let (columns, counted) = (self.scan_columns(columns, scan)?, path.counted(table));
-        let spec =
-            ScanSpec { table: table.name.clone(), columns, with_key: scan.with_key, columnar, ..ScanSpec::default() };
+        let reads_ahead = columnar && rows >= LARGE_ROWS && self.fits_columnar_cache(all);
+        let spec = ScanSpec {
+            table: table.name.clone(),
+            columns,
+            with_key: scan.with_key,
+            columnar,
+            read_ahead: if reads_ahead { narrow_unread_columns(scan)? } else { Vec::new() },
+            ..ScanSpec::default()
+        };
         let partitions = bounds::partition(&self.statement.queries.client, &path.spans);
         let shards = partitions.len();
         let shard_scan = ShardScan::of_table(partitions, Some(counted), rows);
@@ -140,8 +150,7 @@ impl Lower<'_> {
                 let missing = system.missing(scan.table.oid);
                 return Ok((column.name.to_string(), ScanColumn { id, oid, missing }));
             };
-            let missing = catalog::row::missing_value(descriptor)?;
-            Ok((column.name.to_string(), ScanColumn { id: descriptor.id, oid: descriptor.sql_type.oid, missing }))
+            Ok((column.name.to_string(), scan_column(descriptor)?))
         };
         scan.positions.iter().zip(columns).map(column).collect()
     }
@@ -231,6 +240,20 @@ impl Lower<'_> {
         let note = self.note(|| Note::titled(format!("Catalog Scan on {}.{}", scan.schema, scan.name)).metered(&plan));
         Lowered { plan, note }
     }
+}
+
+fn scan_column(column: &ColumnDescriptor) -> SqlResult<ScanColumn> {
+    Ok(ScanColumn { id: column.id, oid: column.sql_type.oid, missing: catalog::row::missing_value(column)? })
+}
+
+/// The columns that are worth caching along with those of a scan, in the table's order.
+fn narrow_unread_columns(scan: &Scan) -> SqlResult<Vec<ScanColumn>> {
+    let analyzed = scan.table.statistics.iter().flat_map(|statistics| &statistics.columns);
+    let narrow: AHashSet<_> =
+        analyzed.filter(|known| (1..=NARROW_BYTES_MAX).contains(&known.width)).map(|known| known.column).collect();
+    let columns = scan.table.columns.iter().enumerate();
+    let unread = columns.filter(|(at, column)| narrow.contains(&column.id) && !scan.positions.contains(at));
+    unread.map(|(_, column)| scan_column(column)).collect()
 }
 
 /// `table` or `table alias`.
