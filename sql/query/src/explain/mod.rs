@@ -175,13 +175,17 @@ impl Note {
         Self { title: title.to_owned(), details: self.all_details().collect(), plan: None, ..self }
     }
 
-    /// Puts an operator above the others of a scan's fragment.
+    /// Puts an operator above the others of a scan's fragment. All runs of it together give at most so many rows.
     #[must_use]
-    pub(crate) fn wrap_fragment(self, operator: Note) -> Self {
-        self.in_fragment(&|mut inner| {
-            let label = inner.label.take();
-            Note { label, ..operator.clone().with_child(inner) }
-        })
+    pub(crate) fn wrap_fragment(self, operator: Note, rows_max: f64) -> Self {
+        let (rows, width) = self.expectation();
+        let whole = (!self.gathers_scans).then_some((rows, width));
+        let wrapped = self.in_fragment(&|mut inner| {
+            let (label, expected) = (inner.label.take(), whole.map(|_| (rows.min(rows_max), width)));
+            inner.expected = whole.or(inner.expected);
+            Note { label, expected, ..operator.clone().with_child(inner) }
+        });
+        wrapped.expecting(rows.min(rows_max), width)
     }
 
     /// The rows that are expected of this operator.

@@ -102,7 +102,7 @@ impl Lower<'_> {
         let physical = Physical { finishers, ..self.physical(&input.plan.schema(), groups, calls)? };
         let immutable = groups.iter().all(is_immutable) && calls.iter().all(is_pushable);
         let text = self.note(|| describe(groups, calls, over));
-        let grouped = self.aggregate_plan(output, input, &physical, immutable, text)?;
+        let grouped = self.aggregate_plan((output, estimated_groups), input, &physical, immutable, text)?;
         let sorts = |call: &AggregateCall| call.distinct || !call.order_by.is_empty();
         if groups.is_empty() || !calls.iter().any(sorts) {
             return Ok(grouped);
@@ -122,7 +122,7 @@ impl Lower<'_> {
     /// One stage over one partition; otherwise partial stages, at the shards if they can, and a final one.
     fn aggregate_plan(
         &self,
-        output: &[Column],
+        (output, groups): (&[Column], f64),
         input: Lowered,
         physical: &Physical,
         may_push: bool,
@@ -134,7 +134,7 @@ impl Lower<'_> {
             let finished = physical.merged(Arc::clone(&plan))?;
             let note = self.note(|| {
                 let partial = Note { title: format!("Partial {}", text.title), ..text.clone() };
-                let scan = input.note.wrap_fragment(partial).metered(&plan);
+                let scan = input.note.wrap_fragment(partial, groups * partitions(&plan) as f64).metered(&plan);
                 Note { title: format!("Finalize {}", text.title), ..text }.metered(&finished).with_child(scan)
             });
             return Ok(Lowered { plan: physical.finish(finished, output)?, note });

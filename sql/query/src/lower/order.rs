@@ -58,7 +58,7 @@ impl Lower<'_> {
             if let Some(plan) = self.push(&input, sort)? {
                 let note = self.note(|| {
                     let top = Note::titled("Top-N Sort").detail(text.clone());
-                    input.note.wrap_fragment(top).metered(&plan)
+                    input.note.wrap_fragment(top, (fetch.unwrap_or(0) * partitions(&plan)) as f64).metered(&plan)
                 });
                 input = Lowered { plan, note };
             }
