@@ -42,10 +42,15 @@ def report_estimates(queries: list[str], systems: dict[str, Any]) -> None:
     for name, connection in systems.items():
         # A parallel plan shows the rows of each worker.
         connection.execute("SET max_parallel_workers_per_gather = 0")
+        if name == "ShardDB":
+            # They take rows from the operators below a join that only the join would drop.
+            connection.execute("SET sharddb.disabled_shortcuts = runtime_filters")
         plans = (connection.execute(f"EXPLAIN (ANALYZE, FORMAT JSON) {text}").fetchone()[0][0] for text in queries)
         ran = (each for number, plan in enumerate(plans, 1) for each in operators(number, plan["Plan"]))
         found[name] = ordered = sorted(ran, key=Operator.error)
         connection.execute("RESET max_parallel_workers_per_gather")
+        if name == "ShardDB":
+            connection.execute("RESET sharddb.disabled_shortcuts")
         errors = (ordered[(len(ordered) - 1) * percentile // 100].error() for percentile in PERCENTILES)
         print(f"{name:10} {len(ordered):9}", *(f"{error:9.2f}" for error in errors))
     for each in reversed(found["ShardDB"][-WORST_SHOWN:]):

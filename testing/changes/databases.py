@@ -35,6 +35,7 @@ SHORTCUTS = [
     "dequeue",
     "sequence_blocks",
     "batched_subqueries",
+    "runtime_filters",
 ]
 # For a mode, its setting and the values from which a seed chooses.
 SETTINGS = {"shortcuts": ("sharddb.disabled_shortcuts", [*SHORTCUTS, *["all"] * 4]), "thresholds": ("sharddb.small_thresholds", ["on"])}

@@ -33,9 +33,11 @@ pub enum Shortcut {
     SequenceBlocks,
     /// The row interpreter runs a subquery of a vectorized query for many outer rows at once.
     BatchedSubqueries,
+    /// The keys of a hash join filter the scans of its other side.
+    RuntimeFilters,
 }
 
-const NAMES: [(&str, Shortcut); 11] = [
+const NAMES: [(&str, Shortcut); 12] = [
     ("batches", Shortcut::Batches),
     ("table_scan", Shortcut::TableScan),
     ("partial_rows", Shortcut::PartialRows),
@@ -47,6 +49,7 @@ const NAMES: [(&str, Shortcut); 11] = [
     ("dequeue", Shortcut::Dequeue),
     ("sequence_blocks", Shortcut::SequenceBlocks),
     ("batched_subqueries", Shortcut::BatchedSubqueries),
+    ("runtime_filters", Shortcut::RuntimeFilters),
 ];
 
 /// What a session has asked for. By default every shortcut is taken.

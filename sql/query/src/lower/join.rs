@@ -22,6 +22,7 @@ use optimizer::{
     optimize::{equality::divide, inequality::inequalities},
 };
 use plan::Expr;
+use settings::{Shortcut, Shortcuts};
 use sql_error::SqlResult;
 
 use super::{Lower, Lowered, single, types_of};
@@ -55,6 +56,8 @@ struct Sides {
     filter: Option<JoinFilter>,
     /// The right side is built and the left one streams past it.
     build_right: bool,
+    /// The built side's keys filter the scans of the other.
+    filters_probe: bool,
 }
 
 impl Lower<'_> {
@@ -89,6 +92,7 @@ impl Lower<'_> {
             nulls,
             filter,
             build_right,
+            filters_probe: Shortcuts::of(&self.statement.eval).allow(Shortcut::RuntimeFilters),
         };
         let hashed = !sides.keys.is_empty();
         let ranges = if hashed { Vec::new() } else { self.range_keys(on, &sides)? };
@@ -228,7 +232,9 @@ impl Sides {
         let mode = PartitionMode::CollectLeft;
         let join = HashJoinExec::try_new(build, probe, keys, filter, &join_type, None, mode, self.nulls, false);
         let joined = Arc::new(HashJoin::new(join.map_err(failed)?));
-        joined.filter_probe(|plan| plan.downcast_ref().map(ShardScanExec::key_filters));
+        if self.filters_probe {
+            joined.filter_probe(|plan| plan.downcast_ref().map(ShardScanExec::key_filters));
+        }
         let both = !matches!(kind, Join::Semi | Join::Anti);
         if build_right && both { swap_back(joined, left_width, right_width) } else { Ok(joined) }
     }
