@@ -18,9 +18,11 @@ const TABLES: &str = "
     insert into regulars select 'g' || n, n % 20 from generate_series(0, 499) n;
     create table lines (visit int, line int, primary key (visit, line));
     insert into lines select n / 4, n % 4 from generate_series(4, 8003) n;
+    create table places as select n % 200 as town, n % 200 / 10 as county, n % 7 as kind from generate_series(1, 10000) n;
+    create statistics on town, county, kind from places;
     analyze";
 
-const QUERIES: [&str; 14] = [
+const QUERIES: [&str; 18] = [
     "select * from visits where day between '2021-05-01' and '2021-05-07'",
     "select * from visits where day >= '2021-05-01' and paid is not null and day < '2021-06-01'",
     "select * from visits where kind = 'rare' or kind = 'other'",
@@ -35,6 +37,10 @@ const QUERIES: [&str; 14] = [
     "select * from guests left join visits on name = guest where id is null",
     "select * from guests where exists (select from visits where name = guest)",
     "select * from lines a join lines b using (visit, line)",
+    "select * from places where town = 31 and county = 3",
+    "select * from places where town = 31 and county = 3 and kind = 2",
+    "select * from places where county = 3 and kind = 2",
+    "select town, county, count(*) from places group by 1, 2",
 ];
 
 #[test]

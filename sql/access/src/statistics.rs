@@ -8,6 +8,7 @@
 mod blocks;
 mod distinct;
 mod distribution;
+mod groups;
 mod hash_sample;
 mod row_count;
 mod sample;
@@ -18,7 +19,9 @@ mod tasks;
 use std::{cmp::Ordering, hash::BuildHasher};
 
 use ahash::RandomState;
-use catalog::{ColumnId, ColumnStatistics, IndexStatistics, TableDescriptor, TableStatistics, row::RowDecoder};
+use catalog::{
+    Catalog, ColumnId, ColumnStatistics, IndexStatistics, TableDescriptor, TableStatistics, row::RowDecoder,
+};
 use functions::{EvalContext, value_size};
 use plan::Expr;
 use sql_error::SqlResult;
@@ -196,8 +199,17 @@ impl Gathered {
         Ok(())
     }
 
-    fn finish(self, of: &[(ColumnId, SqlType)], format: &FormatSettings) -> Vec<ColumnStatistics> {
-        let sampled = self.sample.columns(self.columns.len());
+    /// The values of each column in the sample, which is empty afterwards.
+    fn take_sample(&mut self) -> Vec<Vec<Datum>> {
+        std::mem::replace(&mut self.sample, Sample::new(0)).columns(self.columns.len())
+    }
+
+    fn finish(
+        &self,
+        sampled: Vec<Vec<Datum>>,
+        of: &[(ColumnId, SqlType)],
+        format: &FormatSettings,
+    ) -> Vec<ColumnStatistics> {
         let columns = self.columns.iter().zip(of).zip(sampled);
         columns
             .map(|((found, of), values)| found.statistics(*of, (self.rows, self.block_rows), values, format))
@@ -227,19 +239,20 @@ impl Keys {
     }
 
     /// `None` if no row is covered.
-    fn finish(self, format: &FormatSettings) -> Option<IndexStatistics> {
+    fn finish(mut self, format: &FormatSettings) -> Option<IndexStatistics> {
+        let sampled = self.gathered.take_sample();
         let (index, rows) = (&self.plan.index, self.gathered.rows);
         let keys = index.columns.iter().zip(1..);
         let computed = keys.filter_map(|(key, number)| Some((ColumnId(number), key.expression.as_ref()?.sql_type)));
         let (index, of) = (index.oid, computed.collect::<Vec<_>>());
-        (rows > 0).then(|| IndexStatistics { index, rows, keys: self.gathered.finish(&of, format) })
+        (rows > 0).then(|| IndexStatistics { index, rows, keys: self.gathered.finish(sampled, &of, format) })
     }
 }
 
 /// Reads a table as the transaction sees it. `bind` turns the texts of its indexes into expressions.
 pub async fn collect(
     txn: &mut kv::Txn,
-    table: &TableDescriptor,
+    (catalog, table): (&Catalog, &TableDescriptor),
     bind: impl Fn(&str) -> SqlResult<Expr>,
     eval: &EvalContext,
     cancel: &CancelHandle,
@@ -301,7 +314,10 @@ pub async fn collect(
     // Sorting the sample takes long for a thread that also serves sockets.
     Ok(blocking(|| {
         let indexes = keys.into_iter().filter_map(|keys| keys.finish(&format)).collect();
-        let (rows, columns) = (found.rows, found.finish(&of, &format));
-        TableStatistics { rows, bytes: count.bytes, columns, indexes, ..TableStatistics::default() }
+        let (wanted, sampled) = (groups::wanted(catalog, table), found.take_sample());
+        let hashed = groups::Hashed::of(&wanted, table, &sampled);
+        let (rows, columns) = (found.rows, found.finish(sampled, &of, &format));
+        let groups = wanted.iter().filter_map(|group| hashed.group(group, rows, &columns)).collect();
+        TableStatistics { rows, bytes: count.bytes, columns, indexes, groups, ..TableStatistics::default() }
     }))
 }

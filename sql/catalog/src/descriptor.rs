@@ -489,7 +489,7 @@ pub struct CommentDescriptor {
     pub text: String,
 }
 
-/// Extended statistics (CREATE STATISTICS): known by name; the planner has its own estimates.
+/// Extended statistics (CREATE STATISTICS). What ANALYZE finds for them is among the table's statistics.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StatisticsDescriptor {
     /// Its OID.

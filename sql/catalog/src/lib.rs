@@ -64,6 +64,6 @@ pub use routine::{
 pub use rule::RuleDescriptor;
 pub use shared_map::SharedMap;
 pub use system_column::{SystemColumn, SystemColumns};
-pub use table_statistics::{AnalyzeRuns, ColumnStatistics, IndexStatistics, TableStatistics};
+pub use table_statistics::{AnalyzeRuns, ColumnStatistics, GroupStatistics, IndexStatistics, TableStatistics};
 pub use type_descriptor::{Attribute, Domain, DomainCheck, EnumLabel, RangeDefinition, TypeDescriptor, TypeKind};
 pub use view_descriptor::{CheckOption, MaterializedQuery, NamedRelation, QueryNames, StoredText, ViewDescriptor};

@@ -17,12 +17,24 @@ pub struct TableStatistics {
     /// What keys of indexes are like that are no columns.
     #[serde(default)]
     pub indexes: Vec<IndexStatistics>,
+    /// The sets of columns that CREATE STATISTICS has asked about. They only guide plans, so an older binary may drop them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub groups: Vec<GroupStatistics>,
     /// Runs of the ANALYZE statement.
     #[serde(default)]
     pub manual_runs: AnalyzeRuns,
     /// Runs of auto-analyze.
     #[serde(default)]
     pub automatic_runs: AnalyzeRuns,
+}
+
+/// Statistics of two or more columns together.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GroupStatistics {
+    /// Which columns, ascending.
+    pub columns: Vec<ColumnId>,
+    /// Estimated number of distinct combinations of their values.
+    pub distinct: u64,
 }
 
 /// How often a table was analyzed, and when last. Only shown to monitors, so an older binary may drop it.

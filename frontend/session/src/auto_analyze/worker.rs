@@ -245,7 +245,7 @@ async fn scan(engine: Engine, due: Due) -> SqlResult<Option<Scanned>> {
     let bind = |text: &str| bind::row_expression(&snapshot.catalog, owner.eval(), &table, text);
     let collecting = Box::pin(statistics::collect(
         &mut txn,
-        &table,
+        (&snapshot.catalog, &table),
         bind,
         owner.eval(),
         owner.cancel(),

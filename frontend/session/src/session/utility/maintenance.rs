@@ -120,8 +120,9 @@ impl Session {
             let bind = |text: &str| bind::row_expression(&snapshot.catalog, &owner.eval, &table, text);
             let txn = reader.as_mut().unwrap_or(&mut self.state.transaction().kv);
             let (progress, histograms) = (ddl::Env::progress(&engine), &**engine.queries());
+            let read = (&*snapshot.catalog, &*table);
             let collected =
-                statistics::collect(txn, &table, bind, &owner.eval, &self.cancel, progress, histograms).await?;
+                statistics::collect(txn, read, bind, &owner.eval, &self.cancel, progress, histograms).await?;
             found.push((table, collected));
         }
         let mut changes = self.unlocked_changes(eval).await?;

@@ -1,11 +1,12 @@
 //! The different values that several columns have together: the groups of a GROUP BY, or the keys of a join.
 
+use ahash::AHashMap;
 use plan::Expr;
 
 use super::{Estimator, column::thinned};
 use crate::{
     expr::{columns_of, relabelled_column},
-    ir::{Join, Node, Rel},
+    ir::{Join, Node, Rel, Scan},
     optimize::{derive::is_unique_by, equality::divide},
 };
 
@@ -87,9 +88,12 @@ impl<'r> Estimator<'r> {
         let are_of = |input: &Rel| columns.iter().all(|index| *index < input.arity());
         let picked = |exprs: &[Expr]| Vec::from_iter(columns.iter().filter_map(|index| exprs.get(*index).cloned()));
         let bound = match &rel.node {
-            Node::Scan(_) => match is_unique_by(rel, &Vec::from_iter(&picked(&rel.all_columns()))) {
+            Node::Scan(scan) => match is_unique_by(rel, &Vec::from_iter(&picked(&rel.all_columns()))) {
                 true => return whole(true),
-                false => whole(false),
+                false => {
+                    let distinct = (independent.distinct / self.dependence(rel, scan, &columns)).min(rows);
+                    Combinations { distinct, domain: distinct, is_key: false }
+                }
             },
             Node::Project { input, exprs } => self.combinations_of(&picked(exprs), input),
             Node::Filter { input, .. } | Node::Limit { input, .. } => {
@@ -114,6 +118,22 @@ impl<'r> Estimator<'r> {
         };
         let found = bound.min(independent);
         Combinations { distinct: found.distinct.min(rows), ..found }
+    }
+
+    /// By extended statistics: how many times fewer combinations some columns of a scan have than independent ones would.
+    pub(super) fn dependence(&self, rel: &'r Rel, scan: &Scan, columns: &[usize]) -> f64 {
+        let Some(statistics) = scan.table.statistics.as_ref().filter(|_| scan.members.is_none()) else { return 1.0 };
+        let identified = |index: &usize| Some((scan.table.columns[scan.column(*index)?].id, *index));
+        let (mut left, mut factor) = (AHashMap::from_iter(columns.iter().filter_map(identified)), 1.0);
+        // The largest groups first. Each column counts in one.
+        for group in statistics.groups.iter().rev() {
+            if group.columns.iter().all(|column| left.contains_key(column)) {
+                let own = group.columns.iter().filter_map(|column| left.remove(column));
+                let independent: f64 = own.map(|index| self.column(rel, index).distinct.max(1.0)).product();
+                factor *= (independent / (group.distinct as f64).max(1.0)).max(1.0);
+            }
+        }
+        factor
     }
 
     fn joined_combinations(

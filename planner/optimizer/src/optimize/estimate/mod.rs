@@ -1,6 +1,6 @@
 //! Estimated numbers of rows and values, for choosing between plans. ANALYZE gives what is known of tables.
 //!
-//! Conditions on one column are taken together, and different columns to be independent.
+//! Conditions on one column are taken together, and different columns to be independent unless extended statistics say otherwise.
 
 mod column;
 mod combinations;

@@ -8,7 +8,7 @@ use types::{Datum, Oid};
 use super::{ColumnEstimate, Distribution, Estimator, distribution::number, join::equal_values};
 use crate::{
     expr::{columns_of, is_fence, relabelled_column},
-    ir::Rel,
+    ir::{Node, Rel},
 };
 
 /// Where nothing is known: an equality, a comparison for order, a pattern, a test for NULL, any other condition.
@@ -158,7 +158,23 @@ impl<'r> Estimator<'r> {
             };
             column.within(&Range { lower: tightest(true), upper: tightest(false) })
         };
-        others * ranges.into_iter().map(of_column).product::<f64>()
+        others * self.correction(conditions, rel) * ranges.into_iter().map(of_column).product::<f64>()
+    }
+
+    /// How many times more rows pass the equalities among some conditions than if their columns were independent. As in PostgreSQL,
+    /// the values that are asked for are taken to occur together.
+    fn correction(&self, conditions: &[Expr], rel: &'r Rel) -> f64 {
+        let Node::Scan(scan) = &rel.node else { return 1.0 };
+        if scan.table.statistics.as_ref().is_none_or(|known| known.groups.is_empty()) {
+            return 1.0;
+        }
+        let equality = |condition: &Expr| {
+            let (index, ..) = compared(condition).filter(|(_, symbol, _)| *symbol == "=")?;
+            Some((index, self.selectivity(condition, rel)))
+        };
+        let (columns, fractions): (Vec<usize>, Vec<f64>) = conditions.iter().filter_map(equality).unzip();
+        let (least, product) = (fractions.iter().copied().fold(1.0, f64::min), fractions.iter().product::<f64>());
+        self.dependence(rel, scan, &columns).min(least / product.max(f64::MIN_POSITIVE))
     }
 
     /// The same for one condition.
