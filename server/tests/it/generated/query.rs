@@ -59,8 +59,25 @@ pub(super) fn generate(seed: u64) -> (String, bool) {
         with = format!("WITH w AS {kept}({}) ", generator.flat(|| generator.query(&[], &types, 2).0));
         generator.with.replace(types);
     }
-    let (query, is_ordered) = generator.query(&[], &generator.types(), 3);
-    (with + &query, is_ordered)
+    let types = generator.types();
+    let (query, is_ordered) = generator.query(&[], &types, 3);
+    match generator.dice.percent(6) {
+        true => (counting_calls(&generator.dice, &(with + &query), types.len()), false),
+        false => (with + &query, is_ordered),
+    }
+}
+
+/// Statements that call a volatile routine for rows of a query, where SQL says for which, and show how often it ran.
+fn counting_calls(dice: &Dice, query: &str, columns: usize) -> String {
+    let order = (0..columns).map(|at| format!("c{at}")).collect::<Vec<_>>().join(", ");
+    let calling = match dice.below(5) {
+        0 => format!("SELECT *, counted() FROM ({query}) z"),
+        1 => format!("SELECT *, counted() FROM ({query}) z ORDER BY {order} LIMIT 3"),
+        2 => format!("SELECT count(*) FROM (SELECT counted() FROM ({query}) z) unread"),
+        3 => format!("SELECT CASE WHEN c0 IS NULL THEN counted() END FROM ({query}) z"),
+        _ => format!("SELECT sum(counted()) FILTER (WHERE c0 IS NOT NULL) FROM ({query}) z"),
+    };
+    format!("SET routine.calls = 0; {calling}; SHOW routine.calls")
 }
 
 impl Generator {

@@ -39,10 +39,12 @@ pub(super) const TABLES: [Table; 5] = [
     Table { name: "big", rows: 320, key: "id", indexes: &["a", "n, s", "id, b"], sharding: "colocate_with = 'p'" },
 ];
 
-/// Routines that the session runs: one that returns its argument, and one that fails for 0.
-const ROUTINES: [&str; 2] = [
+/// Routines that the session runs: one that returns its argument, one that fails for 0, and one that counts its calls.
+const ROUTINES: [&str; 3] = [
     "same(x bigint) RETURNS bigint LANGUAGE plpgsql STABLE AS 'BEGIN RETURN x; END'",
     "quotient(x bigint) RETURNS bigint LANGUAGE plpgsql STABLE AS 'BEGIN RETURN 12 / x; END'",
+    "counted() RETURNS int LANGUAGE plpgsql AS $$BEGIN
+        PERFORM set_config('routine.calls', (current_setting('routine.calls')::int + 1)::text, false); RETURN 1; END$$",
 ];
 
 pub(super) fn literal(dice: &Dice, of: Type) -> String {
