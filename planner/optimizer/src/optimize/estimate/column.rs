@@ -205,6 +205,12 @@ impl<'r> Estimator<'r> {
                 call if matches!(call.function, WindowFunction::Builtin("row_number" | "rank" | "dense_rank")) => {
                     ColumnEstimate::of_range(1.0, (rows / self.groups(&call.partition_by, input)).max(1.0))
                 }
+                call if let (WindowFunction::Builtin("ntile"), [Expr::Constant { value, .. }]) =
+                    (&call.function, &call.args[..])
+                    && let Some(buckets) = number(value) =>
+                {
+                    ColumnEstimate::of_range(1.0, buckets.max(1.0))
+                }
                 _ => ColumnEstimate::unknown(rows),
             },
             Node::ProjectSet { functions, .. } if let Some(count) = set_rows(functions) => {
