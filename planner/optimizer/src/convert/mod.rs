@@ -12,6 +12,8 @@ mod relation;
 mod routines;
 mod sharing;
 
+pub(crate) use self::sharing::is_materialized;
+
 use plan::Query;
 use sql_error::{SqlError, SqlResult};
 use types::{Datum, Oid, SqlType};

@@ -28,6 +28,11 @@ pub(super) fn tag(id: usize, materialized: Option<bool>) -> usize {
     }
 }
 
+/// Whether the statement said MATERIALIZED.
+pub(crate) fn is_materialized(id: usize) -> bool {
+    id & KEEP != 0
+}
+
 /// How often and where a WITH query is read.
 #[derive(Clone, Copy, Default)]
 struct Uses {
@@ -66,7 +71,7 @@ fn simplify_in_place(rel: &mut Rel) {
             continue;
         }
         let mut definition = definition;
-        let once = uses.count == 1 && !uses.repeated && (id & KEEP == 0 || is_constant_rows(&definition));
+        let once = uses.count == 1 && !uses.repeated && (!is_materialized(id) || is_constant_rows(&definition));
         let asked = id & INLINE != 0
             && uses.count * nodes(body).max(nodes(&definition)) <= INLINED_NODES_MAX
             && !has_volatile(&mut definition);

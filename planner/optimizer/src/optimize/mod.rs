@@ -26,6 +26,7 @@ mod pull;
 mod pushdown;
 mod reduce;
 mod rollup;
+mod shared_filters;
 mod single;
 mod window_limit;
 mod windowed;
@@ -57,7 +58,9 @@ pub fn optimize(folding: &Folding<'_>, rel: Rel) -> SqlResult<Rel> {
     let mut rel = decorrelate::decorrelate(folding, rel)?;
     rel = once::share_functions(decorrelate::marks(folding, rel)?);
     fold::fold(folding, &mut rel);
-    let mut rel = late::raise(pushdown::push(folding, rel, Vec::new()));
+    let mut rel = pushdown::push(folding, rel, Vec::new());
+    shared_filters::rewrite(folding, &mut rel);
+    let mut rel = late::raise(rel);
     window_limit::push_limits(&mut rel);
     if !matches!(folding, Folding::Generic) {
         late_joins::rewrite(folding, &mut rel, late_joins::Reader::CLIENT);

@@ -135,7 +135,7 @@ fn filter(folding: &Folding<'_>, input: Rel, own: Vec<Expr>, above: Vec<Expr>) -
 }
 
 /// Whether a condition over a relation could tell of its rows, as it is or with what computes the columns in their place.
-fn leaks(condition: &Expr, rel: &Rel) -> bool {
+pub(super) fn leaks(condition: &Expr, rel: &Rel) -> bool {
     is_volatile(condition) || is_leaky(condition) || columns_of(condition).into_iter().any(|at| column_leaks(rel, at))
 }
 
