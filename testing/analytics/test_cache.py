@@ -62,6 +62,23 @@ def test_a_scan_caches_other_narrow_columns_too(node):
         both_ways(connection, narrow)
 
 
+def test_the_arms_of_a_union_are_cached_and_filtered_by_a_join(node):
+    node.sql(f"{TABLE}; CREATE TABLE u AS TABLE t; CREATE TABLE wanted AS SELECT 7 n; ANALYZE t, u, wanted")
+    query = "SELECT count(*), sum(id) FROM (SELECT id, n FROM t UNION ALL SELECT id, n FROM u) s JOIN wanted USING (n)"
+    assert [cached_rows(node, query), cached_rows(node, query)] == [0, 2 * ROWS]
+    for disabled, sent in [("", 2 * ROWS // 100), ("runtime_filters", 2 * ROWS)]:
+        setting = f"SET sharddb.disabled_shortcuts = '{disabled}'"
+        assert f"Rows from Shards: {sent + 1}'" in str(node.sql(f"{setting}; EXPLAIN ANALYZE {query}"))
+        assert node.sql(f"{setting}; {query}") == node.sql("SELECT 2 * count(*), 2 * sum(id) FROM t WHERE n = 7")
+
+
+def test_a_with_query_reads_only_what_its_readers_want(node):
+    node.sql(f"{TABLE}; ANALYZE t")
+    query = "WITH w AS {} (SELECT id, n FROM t) SELECT count(*) FROM w a JOIN w b USING (id) WHERE a.n = 1 AND b.n = 2"
+    for kept, sent in [("", 2 * ROWS // 100), ("MATERIALIZED", ROWS)]:
+        assert f"Rows from Shards: {sent}'" in str(node.sql(f"EXPLAIN ANALYZE {query.format(kept)}"))
+
+
 def test_changes_of_few_rows_find_them_in_the_cache(node):
     node.sql(f"{TABLE}; CREATE TABLE wanted AS SELECT generate_series(0, 99, 3) n; ANALYZE t, wanted")
     change = "UPDATE t SET price = price + 1 WHERE {} AND n + 0 IN (SELECT n FROM wanted) RETURNING id, price"

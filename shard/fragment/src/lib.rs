@@ -40,7 +40,7 @@ pub use column::{Column, batch_rows, datum_at};
 pub use columnar::{Encoded, Selection, fuse, merge_rows};
 pub use cooperative::{check_interrupt, patient};
 pub use error::{from_arrow, from_datafusion, to_datafusion};
-pub use join::{HashJoin, InBucket, KeyFilter, KeyFilters};
+pub use join::{FilteredNodes, HashJoin, InBucket, KeyFilter, KeyFilters};
 pub use keys::{KeyForm, key_array, key_form, key_type};
 pub use logic::{Logic, LogicKind};
 pub use memory::{QueryMemory, batch_bytes};

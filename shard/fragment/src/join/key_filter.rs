@@ -44,8 +44,14 @@ pub(super) type Slot = Arc<OnceLock<KeyFilter>>;
 #[derive(Clone, Debug, Default)]
 pub struct KeyFilters(Arc<Mutex<Vec<(usize, Slot)>>>);
 
-/// Finds the filters of a node that is a scan.
-pub(super) type FiltersOf = fn(&Plan) -> Option<&KeyFilters>;
+/// The nodes of a plan that only its maker knows.
+#[derive(Clone, Copy)]
+pub struct FilteredNodes {
+    /// Finds the filters of a node that is a scan.
+    pub filters_of: fn(&Plan) -> Option<&KeyFilters>,
+    /// Whether a node hands on the rows of all its inputs.
+    pub is_union: fn(&Plan) -> bool,
+}
 
 /// Keys that are equal exactly if their bytes are: texts and UUIDs.
 pub(crate) enum Strings<'a> {
@@ -125,7 +131,10 @@ impl KeyFilters {
 
     /// Gives the leaves of a fragment the filters of its own joins, and those that came with it.
     pub fn connect(plan: &Plan, sent: Vec<kv::JoinKeyFilter>) {
-        let of_leaf: FiltersOf = |plan| plan.downcast_ref().map(crate::ScanLeaf::key_filters);
+        let of_leaf = FilteredNodes {
+            filters_of: |plan| plan.downcast_ref().map(crate::ScanLeaf::key_filters),
+            is_union: |_| false,
+        };
         if let Some(join) = plan.downcast_ref::<HashJoin>() {
             join.filter_probe(of_leaf);
         }
@@ -145,14 +154,18 @@ pub(super) fn column_of(expr: &PhysicalExprRef) -> Option<usize> {
     unwidened(expr).downcast_ref().map(Column::index)
 }
 
-/// Hands a filter to the scan that a column comes from; `None` if it cannot get there.
+/// Hands a filter to the scans that a column comes from; `None` if it reaches none.
 ///
 /// Below an outer join, a row that is left out may turn into one with NULL for the key, which matches nothing either.
-pub(super) fn push_down(plan: &Plan, column: usize, slot: &Slot, filters_of: FiltersOf) -> Option<()> {
+pub(super) fn push_down(plan: &Plan, column: usize, slot: &Slot, nodes: FilteredNodes) -> Option<()> {
     if plan.fetch().is_some() || column >= plan.schema().fields().len() {
         return None;
     }
-    if let Some(filters) = filters_of(plan) {
+    if (nodes.is_union)(plan) {
+        let reached = plan.children().into_iter().filter_map(|arm| push_down(arm, column, slot, nodes)).count();
+        return (reached > 0).then_some(());
+    }
+    if let Some(filters) = (nodes.filters_of)(plan) {
         filters.0.lock().push((column, Arc::clone(slot)));
         return Some(());
     }
@@ -169,7 +182,7 @@ pub(super) fn push_down(plan: &Plan, column: usize, slot: &Slot, filters_of: Fil
     } else {
         return None;
     };
-    push_down(plan.children()[input], column, slot, filters_of)
+    push_down(plan.children()[input], column, slot, nodes)
 }
 
 #[cfg(test)]

@@ -42,11 +42,11 @@ use futures::{
 pub(crate) use self::key_filter::{Strings, unwidened};
 pub use self::{
     bucket::InBucket,
-    key_filter::{KeyFilter, KeyFilters},
+    key_filter::{FilteredNodes, KeyFilter, KeyFilters},
 };
 use self::{
     grace::{Built, Grace},
-    key_filter::{FiltersOf, Slot, column_of, push_down},
+    key_filter::{Slot, column_of, push_down},
 };
 use crate::cooperative::patient;
 
@@ -80,7 +80,7 @@ impl HashJoin {
     }
 
     /// Has the scans of the probe side leave out rows without a partner, unless the join gives these.
-    pub fn filter_probe(&self, filters_of: FiltersOf) {
+    pub fn filter_probe(&self, nodes: FilteredNodes) {
         let (join, probe) = (&self.join, self.join.right());
         let gives_unmatched = matches!(join.join_type(), JoinType::Right | JoinType::Full | JoinType::RightAnti);
         if gives_unmatched || join.null_equality() == NullEquality::NullEqualsNull {
@@ -89,7 +89,7 @@ impl HashJoin {
         let filters = join.on().iter().filter_map(|(built, probed)| {
             // A computed key may be volatile.
             let (column, slot) = (column_of(built).and(column_of(probed))?, Slot::default());
-            push_down(probe, column, &slot, filters_of).map(|()| (Arc::clone(built), slot))
+            push_down(probe, column, &slot, nodes).map(|()| (Arc::clone(built), slot))
         });
         self.filters.get_or_init(|| filters.collect());
     }

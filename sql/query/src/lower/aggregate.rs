@@ -98,11 +98,17 @@ impl Lower<'_> {
         let input = if keeps_order { input } else { self.in_parallel(input) };
         let has_large_state = estimated_groups >= LARGE_ROWS
             || (!groups.is_empty() && calls.iter().any(|call| call.distinct || !call.order_by.is_empty()));
-        let finishers = if has_large_state { self.statement.task().session_config().target_partitions() } else { 1 };
+        let finishers = if has_large_state { self.cores() } else { 1 };
         let physical = Physical { finishers, ..self.physical(&input.plan.schema(), groups, calls)? };
         let immutable = groups.iter().all(is_immutable) && calls.iter().all(is_pushable);
         let text = self.note(|| describe(groups, calls, over));
-        let grouped = self.aggregate_plan((output, estimated_groups), input, &physical, immutable, text)?;
+        let grouped = self.aggregate_plan(
+            (output, estimated_groups),
+            input,
+            &physical,
+            (immutable, immutable && !keeps_order),
+            text,
+        )?;
         let sorts = |call: &AggregateCall| call.distinct || !call.order_by.is_empty();
         if groups.is_empty() || !calls.iter().any(sorts) {
             return Ok(grouped);
@@ -125,7 +131,7 @@ impl Lower<'_> {
         (output, groups): (&[Column], f64),
         input: Lowered,
         physical: &Physical,
-        may_push: bool,
+        (may_push, is_unordered): (bool, bool),
         text: Note,
     ) -> SqlResult<Lowered> {
         let partial = |plan| physical.node(AggregateMode::Partial, plan);
@@ -139,10 +145,10 @@ impl Lower<'_> {
             });
             return Ok(Lowered { plan: physical.finish(finished, output)?, note });
         }
-        let plan = if partitions(&input.plan) > 1 {
-            physical.merged(partial(input.plan)?)?
-        } else {
-            physical.node(AggregateMode::Single, input.plan)?
+        let rows = if is_unordered { super::unions::dealt(input.plan, self.cores())? } else { input.plan };
+        let plan = match partitions(&rows) {
+            1 => physical.node(AggregateMode::Single, rows)?,
+            _ => physical.merged(partial(rows)?)?,
         };
         let note = self.note(|| text.metered(&plan).with_child(input.note));
         Ok(Lowered { plan: physical.finish(plan, output)?, note })

@@ -15,7 +15,7 @@ use datafusion::{
         projection::ProjectionExec,
     },
 };
-use fragment::{HashJoin, is_encodable};
+use fragment::{FilteredNodes, HashJoin, KeyFilters, is_encodable};
 use optimizer::{
     expr::{columns_of, conjunction, is_immutable, remap, sql_type},
     ir::{Column, Join},
@@ -25,7 +25,7 @@ use plan::Expr;
 use settings::{Shortcut, Shortcuts};
 use sql_error::SqlResult;
 
-use super::{Lower, Lowered, single, types_of};
+use super::{Lower, Lowered, single, types_of, unions};
 use crate::{
     context::failed,
     explain::{Note, deparse_all},
@@ -58,6 +58,7 @@ struct Sides {
     build_right: bool,
     /// The built side's keys filter the scans of the other.
     filters_probe: bool,
+    cores: usize,
 }
 
 impl Lower<'_> {
@@ -92,6 +93,7 @@ impl Lower<'_> {
             nulls,
             filter,
             build_right,
+            cores: self.cores(),
             filters_probe: Shortcuts::of(&self.statement.eval).allow(Shortcut::RuntimeFilters),
         };
         let hashed = !sides.keys.is_empty();
@@ -228,12 +230,14 @@ impl Sides {
         let filter = self.filter.clone().map(|filter| if build_right { filter.swap() } else { filter });
         let in_order = |(left, right)| if build_right { (right, left) } else { (left, right) };
         let keys: Vec<_> = self.keys.iter().cloned().map(in_order).collect();
-        let build = single(build);
+        let (build, probe) = (single(build), unions::dealt(probe, self.cores)?);
         let mode = PartitionMode::CollectLeft;
         let join = HashJoinExec::try_new(build, probe, keys, filter, &join_type, None, mode, self.nulls, false);
         let joined = Arc::new(HashJoin::new(join.map_err(failed)?));
         if self.filters_probe {
-            joined.filter_probe(|plan| plan.downcast_ref().map(ShardScanExec::key_filters));
+            let filters_of: fn(&Arc<dyn ExecutionPlan>) -> Option<&KeyFilters> =
+                |plan| plan.downcast_ref().map(ShardScanExec::key_filters);
+            joined.filter_probe(FilteredNodes { filters_of, is_union: unions::is_union });
         }
         let both = !matches!(kind, Join::Semi | Join::Anti);
         if build_right && both { swap_back(joined, left_width, right_width) } else { Ok(joined) }

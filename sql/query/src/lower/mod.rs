@@ -12,6 +12,7 @@ mod order;
 mod partitions;
 mod row;
 mod source;
+mod unions;
 mod window;
 
 use std::{collections::HashMap, sync::Arc};
@@ -112,6 +113,9 @@ impl<'a> Lower<'a> {
 
     /// The same rows for a reader that takes all of them in any order.
     pub(crate) fn in_parallel(&self, input: Lowered) -> Lowered {
+        if unions::is_union(&input.plan) {
+            return unions::with_divided_scans(input);
+        }
         let Some(scan) = input.plan.downcast_ref::<ShardScanExec>() else { return input };
         let plan: Arc<dyn ExecutionPlan> = Arc::new(scan.in_parallel());
         Lowered { note: self.note(|| input.note.metered(&plan)), plan }
@@ -129,8 +133,12 @@ impl<'a> Lower<'a> {
     /// The same rows in one partition for each core, those with equal keys together.
     fn divided(&self, input: Lowered, keys: Vec<PhysicalExprRef>) -> SqlResult<Lowered> {
         let Lowered { plan, note } = self.in_parallel(input);
-        let by_keys = Partitioning::Hash(keys, self.statement.task().session_config().target_partitions());
+        let by_keys = Partitioning::Hash(keys, self.cores());
         Ok(Lowered { plan: Arc::new(RepartitionExec::try_new(plan, by_keys).map_err(crate::context::failed)?), note })
+    }
+
+    fn cores(&self) -> usize {
+        self.statement.task().session_config().target_partitions()
     }
 
     fn fits_columnar_cache(&self, rows: f64) -> bool {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use access::partitions;
-use datafusion::physical_plan::{ExecutionPlan, coalesce_partitions::CoalescePartitionsExec};
+use datafusion::physical_plan::ExecutionPlan;
 use optimizer::{
     expr::remap,
     ir::{Column, Scan},
@@ -11,7 +11,7 @@ use optimizer::{
 use plan::{Expr, Members};
 use sql_error::SqlResult;
 
-use super::{Above, Lower, Lowered, pushed, schema_of, single};
+use super::{Above, Lower, Lowered, pushed, schema_of, single, unions::ungathered};
 use crate::{
     explain::Note,
     operators::{Append, OperatorExec},
@@ -55,8 +55,7 @@ pub(super) fn push(plan: &Arc<dyn ExecutionPlan>, operator: Above<'_>) -> SqlRes
         let mut is_pushed = false;
         let mut plans = Vec::with_capacity(scans.len());
         for scan in scans {
-            let inner = scan.downcast_ref::<CoalescePartitionsExec>().map_or(scan, |gather| gather.input());
-            let below = match inner.downcast_ref::<ShardScanExec>() {
+            let below = match ungathered(scan).downcast_ref::<ShardScanExec>() {
                 Some(scan) => pushed(scan, operator)?,
                 None => None,
             };

@@ -33,7 +33,12 @@ pub(crate) trait Operator: fmt::Debug + Send + Sync + 'static {
         false
     }
 
-    /// The same for a reader that takes all rows before it does anything else; `None` if that makes no difference.
+    /// Whether it is UNION ALL.
+    fn is_append(&self) -> bool {
+        false
+    }
+
+    /// The operator for a reader that takes all rows before it does anything else; `None` if that makes no difference.
     fn at_once(&self) -> Option<Arc<dyn Operator>> {
         None
     }
@@ -137,6 +142,10 @@ pub(crate) fn has_effects_by_row(plan: &Arc<dyn ExecutionPlan>) -> bool {
 }
 
 impl OperatorExec {
+    pub(crate) fn is_append(&self) -> bool {
+        self.operator.is_append()
+    }
+
     /// Whether a plan is an operator of ours that goes on the same way whatever is above it.
     pub(crate) fn is_simple(plan: &Arc<dyn ExecutionPlan>) -> bool {
         let simple = |node: &Self| node.operator.at_once().is_none() && !node.operator.is_transparent();

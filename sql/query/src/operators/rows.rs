@@ -138,6 +138,10 @@ impl Operator for Append {
         self.ahead > 0
     }
 
+    fn is_append(&self) -> bool {
+        true
+    }
+
     fn open(&self, mut inputs: Inputs) -> SqlResult<SendableRecordBatchStream> {
         let schema = Arc::clone(&inputs.schema);
         let streams = stream::iter(std::mem::take(&mut inputs.streams));

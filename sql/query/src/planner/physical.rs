@@ -122,13 +122,7 @@ impl Physical<'_> {
         let row = self.over(&aggregate.input)?;
         let groups = row.values(&aggregate.group_expr)?;
         let calls = aggregate.aggr_expr.iter().map(|call| row.aggregate(call)).collect::<SqlResult<Vec<_>>>()?;
-        let lowered = match &*aggregate.input {
-            input @ LogicalPlan::Union(union) if !calls.iter().any(|call| call.function.collects()) => {
-                let arms = union.inputs.iter().map(|arm| Ok(self.lower.gathered(self.plan(arm, scope)?, rows(arm))));
-                self.annotated(self.lower.union(arms.collect::<SqlResult<_>>()?, &row.columns), input)?
-            }
-            input => self.plan(input, scope)?,
-        };
+        let lowered = self.plan(&aggregate.input, scope)?;
         self.lower.aggregate(lowered, &row.columns, (&groups, &calls), &self.columns.of(plan)?, rows(plan))
     }
 

@@ -134,6 +134,10 @@ impl ShardScanExec {
         Self { is_divided: divides && ranges.is_some(), ..self.with(Arc::clone(&self.fragment), ranges.map(Arc::new)) }
     }
 
+    pub(crate) fn is_divided(&self) -> bool {
+        self.is_divided
+    }
+
     /// Whether its columns are worth caching. Those of a plain export are not: sending the rows costs more than reading them.
     pub(super) fn is_analytic(&self) -> bool {
         self.is_divided
