@@ -70,11 +70,12 @@ fn under_load(addresses: [SocketAddr; 2], statements: &[&str]) {
 fn check_indexes(session: &mut Raw) {
     let rows = "select count(*) || ' ' || sum(id::int8 * 31 + a) from t where";
     // In parts: a lookup at every shard for each row would take a debug build longer than a client waits for one answer.
+    // OFFSET keeps the lookups from becoming a join, which would not read the index.
     for part in 0..PARTS {
         let filter = format!("a % {PARTS} = {part}");
         let by_index = format!(
             "select count(*) || ' ' || sum(t.id::int8 * 31 + t.a) from (select a from t where {filter}) s, \
-             lateral (select * from t where a = s.a order by a limit 2) t"
+             lateral (select * from t where a = s.a order by a limit 2 offset 0) t"
         );
         assert_eq!(ask(session, &by_index), ask(session, &format!("{rows} {filter}")));
     }
