@@ -79,6 +79,12 @@ def test_a_with_query_reads_only_what_its_readers_want(node):
         assert f"Rows from Shards: {sent}'" in str(node.sql(f"EXPLAIN ANALYZE {query.format(kept)}"))
 
 
+def test_a_constant_for_the_key_of_a_left_join_narrows_both_sides(node):
+    node.sql(f"{TABLE}; ANALYZE t")
+    query = "SELECT max(a.id), max(b.id) FROM t a LEFT JOIN t b ON a.n = b.n AND a.id + 0 = b.id WHERE a.n = 7"
+    assert str(node.sql(f"EXPLAIN {query}")).count("(n = 7)") == 2
+
+
 def test_changes_of_few_rows_find_them_in_the_cache(node):
     node.sql(f"{TABLE}; CREATE TABLE wanted AS SELECT generate_series(0, 99, 3) n; ANALYZE t, wanted")
     change = "UPDATE t SET price = price + 1 WHERE {} AND n + 0 IN (SELECT n FROM wanted) RETURNING id, price"
@@ -189,7 +195,7 @@ def test_files_may_be_damaged_or_deleted_and_go_with_their_rows(node):
     def flip():
         for file in files(node):
             content = bytearray(file.read_bytes())
-            content[-1000] ^= 1
+            content[::1000] = bytes(byte ^ 1 for byte in content[::1000])
             file.write_bytes(content)
 
     node.sql(f"{TABLE}; ANALYZE t")

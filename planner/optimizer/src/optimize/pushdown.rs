@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use plan::{Expr, SetOperator, WindowCall, push_conjuncts};
 use types::Datum;
 
-use super::{Folding, cheapest, estimate::SharedEstimate, fold::fold_expr, graph, reduce};
+use super::{Folding, cheapest, class::Class, estimate::SharedEstimate, fold::fold_expr, graph, reduce};
 use crate::{
     expr::{columns_of, is_fence, is_leaky, is_volatile, remap, substitute},
     ir::{Aggregate, Call, Column, Join, Node, Rel},
@@ -200,6 +200,9 @@ fn outer_join(folding: &Folding<'_>, kind: Join, left: Rel, right: Rel, on: Vec<
         Join::Full => (Vec::new(), on),
         _ => divide(on, in_right),
     };
+    if kind == Join::Left {
+        right_down.extend(implied_for_matches(&left_down, &on, (&left, &right)));
+    }
     right_down.iter_mut().for_each(|condition| remap(condition, &|at| at - width));
     let mut left_down = left_down;
     if kind == Join::Semi {
@@ -209,6 +212,20 @@ fn outer_join(folding: &Folding<'_>, kind: Join, left: Rel, right: Rel, on: Vec<
     }
     let (left, right) = (push(folding, left, left_down), push(folding, right, right_down));
     Rel::join(kind, left, right, on).filter(stay)
+}
+
+/// What conditions on the left side of a join say of the right rows that can match, over the columns of both sides.
+fn implied_for_matches(conditions: &[Expr], on: &[Expr], (left, right): (&Rel, &Rel)) -> Vec<Expr> {
+    let mut implied = Vec::new();
+    for (a, b, equal) in on.iter().filter_map(Class::equated) {
+        let (own, other) = (a.min(b), a.max(b));
+        let Some(at) = other.checked_sub(left.arity()).filter(|_| own < left.arity()) else { continue };
+        let columns = [(own, left.columns[own].sql_type), (other, right.columns[at].sql_type)].into();
+        let class = Class { columns, equal };
+        let of_key = conditions.iter().filter(|condition| columns_of(condition).into_iter().eq([own]));
+        implied.extend(of_key.filter_map(|condition| class.implied(condition, other)));
+    }
+    implied
 }
 
 fn apply(folding: &Folding<'_>, input: Rel, calls: Vec<Call>, columns: Vec<Column>, conditions: Vec<Expr>) -> Rel {
