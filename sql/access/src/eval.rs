@@ -29,7 +29,14 @@ impl Context<'_> {
 
     /// Whether a condition is true for a row; NULL is not.
     pub fn condition(&self, expr: &Expr, row: &[Datum]) -> SqlResult<bool> {
-        Ok(matches!(self.value(expr, row)?, Datum::Bool(true)))
+        let Expr::And(parts) = expr else { return Ok(matches!(self.value(expr, row)?, Datum::Bool(true))) };
+        // NULL ends a condition as FALSE does, though it would not decide the value of AND.
+        for part in parts {
+            if !self.condition(part, row)? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Expressions with parameters and other constant parts replaced by their values. A part that fails stays as it is.

@@ -11,7 +11,10 @@ use datafusion::{
         Result,
         tree_node::{Transformed, TransformedResult, TreeNode},
     },
-    physical_expr::{PhysicalExprRef, expressions::Column},
+    physical_expr::{
+        PhysicalExprRef,
+        expressions::{Column, Literal},
+    },
     physical_plan::{ExecutionPlan, filter::FilterExec, projection::ProjectionExec},
 };
 
@@ -138,6 +141,13 @@ fn fused(node: &Arc<dyn ExecutionPlan>) -> Result<Option<ScanLeaf>> {
 fn conjuncts(expr: &PhysicalExprRef) -> Vec<PhysicalExprRef> {
     match expr.downcast_ref::<Logic>().map(Logic::kind) {
         Some(LogicKind::And) => expr.children().into_iter().flat_map(conjuncts).collect(),
+        // Each condition leaves out the rows for which it is NULL anyway.
+        Some(LogicKind::Coalesce)
+            if let [condition, otherwise] = expr.children()[..]
+                && otherwise.downcast_ref::<Literal>().is_some_and(|it| *it.value() == false.into()) =>
+        {
+            conjuncts(condition)
+        }
         _ => vec![Arc::clone(expr)],
     }
 }

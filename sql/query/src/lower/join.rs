@@ -17,7 +17,7 @@ use datafusion::{
 };
 use fragment::{FilteredNodes, HashJoin, KeyFilters, is_encodable};
 use optimizer::{
-    expr::{columns_of, conjunction, is_immutable, remap, sql_type},
+    expr::{all_true, columns_of, is_immutable, remap, sql_type},
     ir::{Column, Join},
     optimize::{equality::divide, inequality::inequalities},
 };
@@ -172,7 +172,7 @@ impl Lower<'_> {
         if on.is_empty() {
             return Ok(None);
         }
-        let mut condition = conjunction(on.to_vec());
+        let mut condition = all_true(on);
         let columns: Vec<usize> = columns_of(&condition).into_iter().collect();
         let width = left.fields().len();
         let mut indexes = Vec::with_capacity(columns.len());

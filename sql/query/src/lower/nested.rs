@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use datafusion::physical_plan::ExecutionPlan;
 use optimizer::{
-    expr::{conjunction, sql_type},
+    expr::{all_true, sql_type},
     ir::{Call, CallKind, Column, Join, Node, Rel},
 };
 use plan::Expr;
@@ -59,7 +59,7 @@ impl Lower<'_> {
     ) -> SqlResult<Lowered> {
         let schema = schema_of(output);
         let is_always = on.iter().all(|each| matches!(each, Expr::Constant { value: Datum::Bool(true), .. }));
-        let filter = (!is_always).then(|| self.exprs(&schema).lower(&conjunction(on.to_vec()))).transpose()?;
+        let filter = (!is_always).then(|| self.exprs(&schema).lower(&all_true(on))).transpose()?;
         let plan = Arc::new(self.subplan(right, scope, over));
         let operator = Lateral { plan, outer, filter, right_types: types_of(&right.columns) };
         Ok(self.above(left, operator, output, || {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use datafusion::physical_plan::{ExecutionPlan, filter::FilterExec, projection::ProjectionExec};
 use functions::{ROUTINE_ROWS, set_function};
 use optimizer::{
-    expr::{calls_routine, columns_of, conjunction, has_effects, is_immutable, is_volatile, sql_type},
+    expr::{all_true, calls_routine, columns_of, has_effects, is_immutable, is_volatile, sql_type},
     ir::{Column, SetCall},
 };
 use plan::{Expr, walk::any};
@@ -47,7 +47,7 @@ impl Lower<'_> {
         }
         let text = self.explain.then(|| deparse_all(&conditions, over));
         let schema = input.plan.schema();
-        let predicate = self.exprs(&schema).lower(&conjunction(conditions))?;
+        let predicate = self.exprs(&schema).lower(&all_true(&conditions))?;
         let operator = |plan: Arc<dyn ExecutionPlan>| -> SqlResult<Arc<dyn ExecutionPlan>> {
             let condition = Arc::clone(&predicate);
             if OperatorExec::is_simple(&plan) {
