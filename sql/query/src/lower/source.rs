@@ -25,7 +25,7 @@ use super::{Lower, Lowered, Scope, schema_of, single, types_of};
 use crate::{
     explain::Note,
     interpreter::RowPlan,
-    operators::{OperatorExec, Shared, SharedScan, ValuesRows, VectorSearch, VirtualRows, batch_of},
+    operators::{Interpreted, OperatorExec, Shared, SharedScan, ValuesRows, VirtualRows, batch_of},
     scan::{ENTRIES, IndexScan, LARGE_ROWS, ShardScan, ShardScanExec, bounds, paths_of},
 };
 
@@ -128,14 +128,14 @@ impl Lower<'_> {
         Ok(Lowered { plan, note: Note::default() })
     }
 
-    /// The rows of a search in a vector index, or else those of the exact plan.
-    pub(crate) fn vector_search(&self, exact: Lowered, search: &Arc<RowPlan>) -> Lowered {
-        let (statement, schema) = (Arc::clone(self.statement), exact.plan.schema());
-        let operator = VectorSearch { statement, search: Arc::clone(search), exact: single(exact.plan) };
+    /// The rows of a row plan, or else those of a vectorized plan for the same relation.
+    pub(crate) fn interpreted(&self, fallback: Lowered, rows: &Arc<RowPlan>) -> Lowered {
+        let (statement, schema) = (Arc::clone(self.statement), fallback.plan.schema());
+        let operator = Interpreted { statement, plan: Arc::clone(rows), fallback: single(fallback.plan) };
         let plan: Arc<dyn ExecutionPlan> = Arc::new(OperatorExec::new(operator, Vec::new(), schema));
-        let note = self.note(|| match search.note(&self.context()) {
-            Some(note) => note.metered(&plan).with_child(exact.note.labelled("Fallback")),
-            None => exact.note,
+        let note = self.note(|| match rows.note(&self.context()) {
+            Some(note) => note.metered(&plan).with_child(fallback.note.labelled("Fallback")),
+            None => fallback.note,
         });
         Lowered { plan, note }
     }

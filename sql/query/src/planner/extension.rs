@@ -37,8 +37,8 @@ pub(super) enum Kind {
         distinct: bool,
     },
     Lookup(Arc<LookupSpec>),
-    /// The input is the exact plan for the same LIMIT.
-    VectorSearch(Arc<RowPlan>),
+    /// The input is the vectorized plan for the same relation.
+    Interpreted(Arc<RowPlan>),
     Lateral {
         right: Rel,
         outer: bool,
@@ -118,7 +118,7 @@ impl UserDefinedLogicalNodeCore for Extension {
             Kind::With(_) => "With",
             Kind::Recursive { .. } => "RecursiveUnion",
             Kind::Lookup(_) => "LookupJoin",
-            Kind::VectorSearch(_) => "VectorSearch",
+            Kind::Interpreted(_) => "Interpreted",
             Kind::Lateral { .. } => "Lateral",
             Kind::Apply(_) => "Apply",
             Kind::Compute(_) => "Compute",

@@ -12,7 +12,7 @@ use datafusion::{
     },
 };
 use optimizer::{
-    expr::{is_fence, is_volatile},
+    expr::{calls_routine, is_correlated, is_fence, is_volatile},
     ir::{Column, Join, Node, Rel, Scan},
     optimize::{equality::divide, estimate::Estimator},
 };
@@ -64,6 +64,7 @@ impl<'a> Logical<'a> {
             Node::Empty => self.no_input(&rel.columns, false),
             Node::Scan(scan) => self.scan(rel, scan, None),
             Node::Filter { input, conditions } => self.filtered(rel, input, conditions),
+            Node::Project { input, exprs } if exprs.iter().any(calls_routine) => self.with_routines(rel, input, exprs),
             Node::Project { input, exprs } => self.rel(input).and_then(|plan| self.project(plan, input, exprs, rel)),
             Node::Join { kind, left, right, on } => self.join(rel, *kind, (left, right), on),
             Node::Aggregate(node) if node.sets.len() == 1 && node.sets[0].len() == node.groups.len() => {
@@ -79,6 +80,20 @@ impl<'a> Logical<'a> {
             Node::SetOperation { operator: SetOperator::Union, all: true, .. } => self.union(rel),
             _ => self.other(rel),
         }
+    }
+
+    /// The row interpreter cannot call routines, but it may find the few rows for which they are called.
+    fn with_routines(&mut self, rel: &'a Rel, input: &'a Rel, exprs: &[Expr]) -> SqlResult<LogicalPlan> {
+        let mut plan = self.rel(input)?;
+        // A plan that is short-lived may be made for each row, and its reader may want only the first rows.
+        if !self.lower.fetches_keys
+            && let mut rows = input.clone()
+            && !is_correlated(&mut rows)
+            && let Some(rows) = RowPlan::of_subquery(rows)
+        {
+            plan = self.extension(input, Kind::Interpreted(Arc::new(rows)), vec![plan])?;
+        }
+        self.project(plan, input, exprs, rel)
     }
 
     /// A node that becomes an extension.
@@ -273,7 +288,7 @@ impl<'a> Logical<'a> {
                 let Some(search) = is_ordered(input).then(|| RowPlan::of_vector_search(rel)).flatten() else {
                     return Ok(plan);
                 };
-                return self.extension(rel, Kind::VectorSearch(Arc::new(search)), vec![plan]);
+                return self.extension(rel, Kind::Interpreted(Arc::new(search)), vec![plan]);
             }
             (None, _) if skip > 0 => return Ok(limited(self.rel(input)?, skip, None)),
             (None, _) => Kind::Barrier,

@@ -200,7 +200,7 @@ impl Physical<'_> {
                 return lower.project_set(input, over, (functions, *ordinality), columns);
             }
 
-            Kind::VectorSearch(search) => return Ok(lower.vector_search(input, search)),
+            Kind::Interpreted(rows) => return Ok(lower.interpreted(input, rows)),
             Kind::Unique(keys) => return lower.unique(input, over, keys),
             Kind::LimitTies { skip, fetch, keys } => return lower.limit_ties(input, *skip, *fetch, keys),
             Kind::Recursive { id, step, distinct } => lower.recursive(input, (*id, step, *distinct), columns, scope)?,
