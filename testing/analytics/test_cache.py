@@ -85,6 +85,16 @@ def test_a_constant_for_the_key_of_a_left_join_narrows_both_sides(node):
     assert str(node.sql(f"EXPLAIN {query}")).count("(n = 7)") == 2
 
 
+def test_a_lookup_join_uses_the_index_of_a_table_that_has_grown(node):
+    node.sql("CREATE TABLE t (id int PRIMARY KEY, n int) WITH (autovacuum_enabled = false); CREATE INDEX ON t (n)")
+    fill = "INSERT INTO t SELECT g, g FROM generate_series({}) g"
+    node.sql(f"{fill.format('1, 500')}; ANALYZE t; {fill.format(f'501, {ROWS}')}")
+    query = "SELECT sum(id), rank() OVER () FROM generate_series(1, 20) g JOIN t ON n = g"
+    assert "Lookup Join" in str(node.sql(f"EXPLAIN {query}"))
+    assert node.sql(query) == [(210, 1)]
+    assert node.value("SELECT idx_scan > 0 FROM pg_stat_user_indexes WHERE indexrelname = 't_n_idx'")
+
+
 def test_changes_of_few_rows_find_them_in_the_cache(node):
     node.sql(f"{TABLE}; CREATE TABLE wanted AS SELECT generate_series(0, 99, 3) n; ANALYZE t, wanted")
     change = "UPDATE t SET price = price + 1 WHERE {} AND n + 0 IN (SELECT n FROM wanted) RETURNING id, price"

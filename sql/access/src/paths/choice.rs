@@ -268,8 +268,13 @@ impl Paths {
 
     /// The cheapest path with its cost, for those who can have shards filter the rows. It may be the whole table.
     pub fn cheapest(&self, context: &eval::Context<'_>) -> SqlResult<(Path, f64)> {
+        self.cheaper_than(table_rows(&self.table), context)
+    }
+
+    /// The same, if reading the whole table is taken to cost `scan_cost`.
+    pub fn cheaper_than(&self, scan_cost: f64, context: &eval::Context<'_>) -> SqlResult<(Path, f64)> {
         let (mut costed, all) = (self.costed(context)?, table_rows(&self.table));
-        costed.retain(|one| one.cost <= all);
+        costed.retain(|one| one.cost <= scan_cost);
         let cost = costed.first().map_or(all, |best| best.cost);
         Ok((self.best_of(costed, true)?.unwrap_or_else(|| Path::full(&self.table)), cost))
     }

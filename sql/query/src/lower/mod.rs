@@ -81,11 +81,13 @@ pub(crate) struct Lower<'a> {
     pub explain: bool,
     /// The plan is short-lived, so a few rows are fetched by their keys: a fragment for each shard would cost more than they do.
     pub fetches_keys: bool,
+    /// It is that of a lookup join, with the keys among its conditions.
+    pub is_lookup: bool,
 }
 
 impl<'a> Lower<'a> {
     pub(crate) fn new(statement: &'a Arc<Statement>, explain: bool) -> Self {
-        Self { statement, explain, fetches_keys: false }
+        Self { statement, explain, fetches_keys: false, is_lookup: false }
     }
 
     pub(crate) fn fetching_keys(self, fetches_keys: bool) -> Self {

@@ -37,6 +37,8 @@ const FETCHED_KEYS_MAX: usize = 128;
 const CACHED_TABLE_ROWS_MIN: f64 = 1500.0;
 /// A scan for rows to lock or change uses it if at most this share of them passes its filter. More changes would soon outdate its segments.
 const CHANGED_SHARE_MAX: f64 = 0.02;
+/// Rows that a lookup join takes a table to have at least: what a hundred fetches cost.
+const LOOKED_UP_ROWS_MIN: f64 = 100.0 * FETCH_COST;
 /// Average width up to which a column is read ahead: numbers, times, UUIDs and short labels.
 const NARROW_BYTES_MAX: u32 = 32;
 
@@ -61,8 +63,10 @@ impl Lower<'_> {
         }
         let table = &scan.table;
         // What cannot be computed ahead is left to the rows, and fails if there are any.
-        let cheapest = paths_of(scan, conditions, &[]).cheapest(&self.context());
         let all = table_rows(table);
+        // A table that seems small may have grown. Reading all of it costs far more then than needless lookups do now.
+        let scan_cost = if self.is_lookup { all.max(LOOKED_UP_ROWS_MIN) } else { all };
+        let cheapest = paths_of(scan, conditions, &[]).cheaper_than(scan_cost, &self.context());
         // What an index on an expression or an inverted one has computed may be costly to compute for each row.
         let is_plain = |path: &Path| {
             path.narrowed > 0

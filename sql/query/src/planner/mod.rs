@@ -40,7 +40,8 @@ use crate::{
 
 /// Rewrites, plans and starts a relation that runs for one outer row or one round of a recursion.
 pub(crate) fn start(statement: &Arc<Statement>, scope: &Scope, rel: Rel) -> SqlResult<SendableRecordBatchStream> {
-    start_rewritten(statement, scope, &optimize::optimize(&statement.folding(), rel)?, Pruning::Skipped)
+    let rel = optimize::optimize(&statement.folding(), rel)?;
+    start_rewritten(Lower::new(statement, false), scope, &rel, Pruning::Skipped)
 }
 
 /// Plans and starts the join of a lookup, whose other side may be large.
@@ -51,7 +52,7 @@ pub(crate) fn start_lookup(
 ) -> SqlResult<SendableRecordBatchStream> {
     // Scans read only what is needed, so pruning pays only where the other side has joins of its own.
     let pruning = if rel.inputs().into_iter().any(has_several_sources) { Pruning::Applied } else { Pruning::Skipped };
-    start_rewritten(statement, scope, rel, pruning)
+    start_rewritten(Lower { is_lookup: true, ..Lower::new(statement, false) }, scope, rel, pruning)
 }
 
 fn has_several_sources(rel: &Rel) -> bool {
@@ -60,13 +61,13 @@ fn has_several_sources(rel: &Rel) -> bool {
 }
 
 fn start_rewritten(
-    statement: &Arc<Statement>,
+    lower: Lower<'_>,
     scope: &Scope,
     rel: &Rel,
     pruning: Pruning,
 ) -> SqlResult<SendableRecordBatchStream> {
-    let plan = lowered(Lower::new(statement, false).fetching_keys(true), scope, (rel, None), pruning)?.plan;
-    execute_stream(plan, statement.task()).map_err(failed)
+    let plan = lowered(lower.fetching_keys(true), scope, (rel, None), pruning)?.plan;
+    execute_stream(plan, lower.statement.task()).map_err(failed)
 }
 
 /// Plans a rewritten relation, whose reader may stop after about `first_rows` rows. The plan has one partition.

@@ -39,6 +39,7 @@ pub(super) struct ShardTableProvider {
     /// A path whose order the plan relies on, and how many rows are wanted first.
     ordered: Option<(Path, usize)>,
     fetches_keys: bool,
+    is_lookup: bool,
     /// Under EXPLAIN, what the scan has chosen.
     note: Option<Mutex<Note>>,
 }
@@ -62,6 +63,7 @@ impl ShardTableProvider {
             schema,
             ordered,
             fetches_keys: lower.fetches_keys,
+            is_lookup: lower.is_lookup,
             note,
         }
     }
@@ -73,6 +75,7 @@ impl ShardTableProvider {
 
     fn read(&self, projection: Option<&[usize]>, filters: &[LogicalExpr], limit: Option<usize>) -> SqlResult<Lowered> {
         let lower = Lower::new(&self.statement, self.note.is_some()).fetching_keys(self.fetches_keys);
+        let lower = Lower { is_lookup: self.is_lookup, ..lower };
         let mut conditions = Unwrapper::new(self.schema.fields(), self.columns.clone()).values(filters)?;
         let mut rows = match &self.ordered {
             Some((path, first)) => lower.index_scan(&self.columns, &self.scan, path.clone(), *first)?,
