@@ -26,6 +26,8 @@ import psycopg
 from estimates import report_estimates
 
 ROWS_PER_SCALE = 3_000_000
+# PostgreSQL takes minutes for some correlated subqueries, and warming up changes nothing about that.
+REPEATED_SECONDS_MAX = 10
 
 
 class Suite:
@@ -87,6 +89,13 @@ def load(suite: Suite, data: Path, name: str, connection: Any) -> None:
     print(f"{name}: COPY {copied:.1f} s, CREATE INDEX {indexed:.1f} s, VACUUM ANALYZE {analyzed:.1f} s")
 
 
+def repeated(name: str, connection: Any, text: str) -> list[tuple[float, str]]:
+    """The first run, and those that count."""
+    first = timed(connection, text)
+    is_slow = name == "PostgreSQL" and first[0] > REPEATED_SECONDS_MAX
+    return [first, first] if is_slow else [first, timed(connection, text), timed(connection, text)]
+
+
 def query(suite: Suite, systems: dict[str, Any]) -> None:
     def show(title: object, values: list[float]) -> None:
         print(f"{title!s:6}", *(f"{value:11.3f}" for value in values))
@@ -94,7 +103,7 @@ def query(suite: Suite, systems: dict[str, Any]) -> None:
     print("query ", *(f"{name:>11}" for name in ["first run", *systems]))
     table = []
     for number, text in enumerate(suite.queries, 1):
-        runs = {name: [timed(connection, text) for _ in range(3)] for name, connection in systems.items()}
+        runs = {name: repeated(name, connection, text) for name, connection in systems.items()}
         if len({answer for _, answer in runs["ShardDB"] + runs.get("PostgreSQL", [])}) > 1:
             sys.exit(f"query {number}: the answers differ")
         table.append([runs["ShardDB"][0][0], *(min(own[1:])[0] for own in runs.values())])
@@ -158,15 +167,14 @@ def main() -> None:
     parser.add_argument("--steps", nargs="+", choices=steps, default=["load", "query"])
     parser.add_argument("--writer-rate", type=int, default=50, help="transactions a second in the step fresh")
     parser.add_argument("--alone", action="store_true", help="without PostgreSQL and DuckDB")
-    parser.add_argument("--postgresql", metavar="URL")
+    parser.add_argument("--postgresql", metavar="URL", help="without it, no answers are compared")
     parser.add_argument("--sharddb", metavar="URL", required=True)
     options = parser.parse_args()
-    if not options.postgresql and not options.alone:
-        parser.error("give --postgresql or --alone")
-    if options.alone and "fresh" in options.steps:
+    wants_postgresql = options.postgresql and not options.alone
+    if not wants_postgresql and "fresh" in options.steps:
         parser.error("the step fresh needs PostgreSQL")
     suite, systems = Suite(options.suite, options.scale), {"ShardDB": connect(options.sharddb)}
-    if not options.alone:
+    if wants_postgresql:
         systems["PostgreSQL"] = connect(options.postgresql)
         print("PostgreSQL", systems["PostgreSQL"].info.parameter_status("server_version"), "DuckDB", duckdb.__version__)
     wants_duckdb = "query" in options.steps and not options.alone
