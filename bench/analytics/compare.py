@@ -26,8 +26,9 @@ import psycopg
 from estimates import report_estimates
 
 ROWS_PER_SCALE = 3_000_000
-# PostgreSQL takes minutes for some correlated subqueries, and warming up changes nothing about that.
+# PostgreSQL takes many minutes for some correlated subqueries, and warming up changes nothing about that.
 REPEATED_SECONDS_MAX = 10
+POSTGRESQL_SECONDS_MAX = 60
 
 
 class Suite:
@@ -90,8 +91,13 @@ def load(suite: Suite, data: Path, name: str, connection: Any) -> None:
 
 
 def repeated(name: str, connection: Any, text: str) -> list[tuple[float, str]]:
-    """The first run, and those that count."""
-    first = timed(connection, text)
+    """The first run, and those that count. There are none if PostgreSQL gives up."""
+    try:
+        first = timed(connection, text)
+    except psycopg.errors.QueryCanceled:
+        if name != "PostgreSQL":
+            raise
+        return []
     is_slow = name == "PostgreSQL" and first[0] > REPEATED_SECONDS_MAX
     return [first, first] if is_slow else [first, timed(connection, text), timed(connection, text)]
 
@@ -106,7 +112,9 @@ def query(suite: Suite, systems: dict[str, Any]) -> None:
         runs = {name: repeated(name, connection, text) for name, connection in systems.items()}
         if len({answer for _, answer in runs["ShardDB"] + runs.get("PostgreSQL", [])}) > 1:
             sys.exit(f"query {number}: the answers differ")
-        table.append([runs["ShardDB"][0][0], *(min(own[1:])[0] for own in runs.values())])
+        if not all(runs.values()):
+            print(f"query {number}: PostgreSQL has given up, so the answer is not compared")
+        table.append([runs["ShardDB"][0][0], *(min(own[1:])[0] if own else POSTGRESQL_SECONDS_MAX for own in runs.values())])
         show(number, table[-1])
     show("total", [sum(column) for column in zip(*table, strict=True)])
 
@@ -186,6 +194,8 @@ def main() -> None:
                 load(suite, Path(folder), name, connection)
         if wants_duckdb:
             systems["DuckDB"] = suite.duckdb(Path(folder))
+    if wants_postgresql and suite.name == "star":
+        systems["PostgreSQL"].execute(f"SET statement_timeout = '{POSTGRESQL_SECONDS_MAX}s'")
     if "query" in options.steps:
         query(suite, systems)
     if "estimates" in options.steps:

@@ -4,6 +4,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
+import psycopg
+
 PERCENTILES = (50, 75, 90, 95, 99, 100)
 WORST_SHOWN = 10
 
@@ -36,6 +38,15 @@ def operators(query: int, node: dict[str, Any], is_cut: bool = False) -> Iterato
         yield from operators(query, child, (is_cut or name == "Limit") and not is_blocking)
 
 
+def analyzed(name: str, connection: Any, number: int, text: str) -> list[Operator]:
+    try:
+        plan = connection.execute(f"EXPLAIN (ANALYZE, FORMAT JSON) {text}").fetchone()[0][0]
+    except psycopg.errors.QueryCanceled:
+        print(f"query {number}: {name} has given up, so its operators are left out")
+        return []
+    return list(operators(number, plan["Plan"]))
+
+
 def report_estimates(queries: list[str], systems: dict[str, Any]) -> None:
     print("q-error    operators", *(f"{f'{percentile} %':>9}" for percentile in PERCENTILES))
     found = {}
@@ -45,8 +56,7 @@ def report_estimates(queries: list[str], systems: dict[str, Any]) -> None:
         if name == "ShardDB":
             # They take rows from the operators below a join that only the join would drop.
             connection.execute("SET sharddb.disabled_shortcuts = runtime_filters")
-        plans = (connection.execute(f"EXPLAIN (ANALYZE, FORMAT JSON) {text}").fetchone()[0][0] for text in queries)
-        ran = (each for number, plan in enumerate(plans, 1) for each in operators(number, plan["Plan"]))
+        ran = (each for number, text in enumerate(queries, 1) for each in analyzed(name, connection, number, text))
         found[name] = ordered = sorted(ran, key=Operator.error)
         connection.execute("RESET max_parallel_workers_per_gather")
         if name == "ShardDB":
