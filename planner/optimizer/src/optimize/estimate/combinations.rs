@@ -67,11 +67,21 @@ impl<'r> Estimator<'r> {
         self.combinations(rel, &plain).times(computed).min(self.combinations(rel, &read))
     }
 
-    /// Each column is followed down once, so the work is linear in the tree.
+    /// Memoized, since a join asks its inputs both for these columns and for its keys.
     pub(super) fn combinations(&self, rel: &'r Rel, columns: &[usize]) -> Combinations {
         let mut columns = columns.to_vec();
         columns.sort_unstable();
         columns.dedup();
+        let key = (std::ptr::from_ref(rel), columns.clone());
+        let known = self.combined.borrow().get(&key).copied();
+        known.unwrap_or_else(|| {
+            let found = self.derive_combinations(rel, columns);
+            self.combined.borrow_mut().insert(key, found);
+            found
+        })
+    }
+
+    fn derive_combinations(&self, rel: &'r Rel, columns: Vec<usize>) -> Combinations {
         let independent = columns.iter().fold(Combinations::OF_NOTHING, |all, index| {
             let column = self.column(rel, *index);
             all.times(Combinations {

@@ -47,6 +47,9 @@ const WORKING_BIT: u32 = 60;
 /// No estimate is larger, so that products of hundreds of tables stay numbers.
 const ROWS_MAX: f64 = 1e100;
 
+/// Some columns of a relation, ascending.
+type ColumnSet = (*const Rel, Vec<usize>);
+
 /// Estimates for the relations of one tree. A join asks its inputs several times, so their rows are memoized: otherwise the cost
 /// is exponential in the depth of joins.
 #[derive(Default)]
@@ -54,6 +57,7 @@ pub struct Estimator<'r> {
     /// By address, which stays the relation's while the tree is borrowed.
     rows: RefCell<AHashMap<*const Rel, f64>>,
     columns: RefCell<AHashMap<(*const Rel, usize), ColumnEstimate>>,
+    combined: RefCell<AHashMap<ColumnSet, combinations::Combinations>>,
     /// Invariant in the lifetime, so that no relation that lives shorter is estimated.
     tree: PhantomData<Cell<&'r Rel>>,
 }
