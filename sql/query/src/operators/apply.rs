@@ -153,7 +153,7 @@ pub(crate) struct OuterRow {
 
 impl OuterRow {
     /// Bytes that tell rows apart.
-    fn identity(&self) -> Vec<u8> {
+    pub(super) fn identity(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(self.values.len() * 12);
         for value in &self.values {
             let start = bytes.len();

@@ -15,6 +15,7 @@ mod keys;
 mod limit_ties;
 mod lookup;
 mod materialize;
+mod memoize;
 mod nested_loop;
 mod one_by_one;
 mod plain;

@@ -22,6 +22,7 @@ use super::{
     Inputs, Operator, Subplan,
     apply::Ahead,
     keys::{evaluate, relabel},
+    memoize::Memoized,
     run_ahead,
 };
 use crate::context::{Statement, failed};
@@ -182,6 +183,7 @@ struct LateralRun {
     matched: bool,
     /// The results for the next left rows, as far as they have run ahead.
     ahead: VecDeque<Option<Ahead>>,
+    memoized: Memoized,
 }
 
 impl Operator for Lateral {
@@ -202,6 +204,7 @@ impl Operator for Lateral {
             right: None,
             matched: false,
             ahead: VecDeque::new(),
+            memoized: Memoized::new(inputs.reservation()),
         };
         let batches = stream::try_unfold(run, |mut run| async move {
             let batch = run.next().await?;
@@ -245,8 +248,8 @@ impl LateralRun {
                 continue;
             };
             if self.ahead.is_empty() && *row + 1 < outer.len() && self.plan.runs_ahead() {
-                let next = outer[*row..].iter().take(run_ahead::ROWS_MAX).collect();
-                self.ahead = self.plan.ahead(next, None).await?.into();
+                let next = &outer[*row..outer.len().min(*row + run_ahead::ROWS_MAX)];
+                self.ahead = self.memoized.ahead(&self.plan, next).await?.into();
             }
             if self.filter.is_none() && matches!(self.ahead.front(), Some(Some(Ahead::Rows(_)))) {
                 match self.joined_ahead()? {
