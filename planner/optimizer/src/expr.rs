@@ -177,16 +177,9 @@ pub fn has_outer(expr: &Expr) -> bool {
     any(expr, &mut |node| matches!(node, Expr::Outer { .. }))
 }
 
-/// One condition for several, of which only matters whether it is true. Unlike AND, it computes nothing that can fail for a row for
-/// which an earlier one is NULL.
+/// The [short-circuited](plan::short_circuited) conjunction of some conditions.
 pub fn all_true(conditions: &[Expr]) -> Expr {
-    let sql_type = SqlType::new(Oid::BOOL);
-    let mut runs: Vec<Expr> =
-        conditions.chunk_by(|_, next| !crate::fallible::may_fail(next)).map(|run| conjunction(run.to_vec())).collect();
-    let last = runs.pop();
-    let or_false =
-        |run| Expr::Coalesce { args: vec![run, Expr::Constant { value: Datum::Bool(false), sql_type }], sql_type };
-    conjunction(runs.into_iter().map(or_false).chain(last).collect())
+    plan::short_circuited(&conjunction(conditions.to_vec()), crate::fallible::may_fail)
 }
 
 /// One condition for several.

@@ -1,6 +1,6 @@
 //! The parts of a condition, and the order in which they may be computed.
 
-use types::Datum;
+use types::{Datum, Oid, SqlType};
 
 use crate::Expr;
 
@@ -41,6 +41,20 @@ pub fn in_order(condition: &Expr) -> Expr {
 /// One condition for some that must all be true.
 pub fn all_of(mut conditions: Vec<Expr>) -> Expr {
     if conditions.len() == 1 { conditions.swap_remove(0) } else { Expr::And(conditions) }
+}
+
+/// A value that is true exactly if a condition is. AND goes on to the parts behind one that is NULL; this computes none of them that
+/// `may_fail`.
+pub fn short_circuited(condition: &Expr, may_fail: fn(&Expr) -> bool) -> Expr {
+    let (parts, sql_type) = (operands(condition), SqlType::new(Oid::BOOL));
+    let nested =
+        |part: &&Expr| if matches!(part, Expr::And(_)) { short_circuited(part, may_fail) } else { (*part).clone() };
+    let mut runs =
+        Vec::from_iter(parts.chunk_by(|_, next| !may_fail(next)).map(|run| all_of(run.iter().map(nested).collect())));
+    let last = runs.pop();
+    let or_false =
+        |run| Expr::Coalesce { args: vec![run, Expr::Constant { value: Datum::Bool(false), sql_type }], sql_type };
+    all_of(runs.into_iter().map(or_false).chain(last).collect())
 }
 
 /// Unlike [`conjuncts`], it leaves nested conjunctions whole: a barrier counts only for those beside it.

@@ -37,7 +37,7 @@ pub mod walk;
 pub mod worded;
 
 pub use access::Access;
-pub use conjunction::{all_of, conjuncts, in_order, policy_part, push_conjuncts};
+pub use conjunction::{all_of, conjuncts, in_order, policy_part, push_conjuncts, short_circuited};
 pub use cursor::{DeclareCursor, FetchDirection};
 pub use ddl::*;
 pub use dml::{

@@ -142,16 +142,6 @@ pub(crate) async fn all_rows(host: &mut dyn Host, query: &Query, params: &[Datum
     Ok(all)
 }
 
-/// Whether a condition without subqueries is true. Its first part that is false or NULL ends it.
-pub(crate) async fn is_true(host: &mut dyn Host, condition: &Expr, over: Over<'_>) -> SqlResult<bool> {
-    for part in plan::conjuncts(condition) {
-        if !matches!(host.evaluate(part, over).await?, Datum::Bool(true)) {
-            return Ok(false);
-        }
-    }
-    Ok(true)
-}
-
 /// What the parts of a statement are computed with.
 #[derive(Clone, Copy)]
 pub struct At<'s> {

@@ -43,6 +43,7 @@ impl Triggers {
                 binder::bind_trigger_condition(text, (columns.to_vec(), table.oid.row_type()), descriptor, &context)
             };
             let condition = descriptor.condition.as_deref().map(bind).transpose()?;
+            let condition = condition.map(|condition| plan::short_circuited(&condition, |_| true));
             let columns = descriptor.columns.iter().filter_map(|column| table.position(*column)).collect();
             Ok(Trigger { descriptor: descriptor.clone(), routine, condition, columns })
         };

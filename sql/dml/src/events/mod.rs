@@ -99,7 +99,7 @@ pub(crate) async fn condition_holds(
 ) -> SqlResult<bool> {
     let Some(condition) = &trigger.condition else { return Ok(true) };
     let params = table.triggers.condition_params(old, new);
-    crate::host::is_true(host, condition, Over { row: &[], params: &params, eval: at.eval }).await
+    Ok(matches!(host.evaluate(condition, Over { row: &[], params: &params, eval: at.eval }).await?, Datum::Bool(true)))
 }
 
 /// A row of which only the values at some positions count.

@@ -76,7 +76,7 @@ pub(super) async fn apply(
             }
         }
     }
-    Ok(negated_conditions(own).map(|condition| LeftToAction { condition: Exprs::one(condition), params }))
+    Ok(negated_conditions(own).map(|condition| LeftToAction { condition: Exprs::condition(&condition), params }))
 }
 
 /// The `condition IS NOT TRUE` that each conditional DO INSTEAD rule has added to the equations of an action's statement.

@@ -12,7 +12,7 @@ use types::{Datum, Oid, SqlType};
 
 use crate::{
     At, Host,
-    host::{Rows, all_rows, is_true},
+    host::{Rows, all_rows},
     planning::{
         Assignments, Exprs,
         queries::{field, select},
@@ -41,14 +41,7 @@ impl Evaluator<'_> {
 
     /// Whether a condition is true; NULL is not.
     pub(crate) async fn holds(&mut self, condition: &Exprs, input: &[Datum]) -> SqlResult<bool> {
-        let expr = &condition.list[0];
-        if condition.has_subqueries {
-            Ok(matches!(self.value(condition, input).await?, Datum::Bool(true)))
-        } else if condition.needs_session {
-            is_true(self.host, expr, Over { row: input, params: self.at.params, eval: self.at.eval }).await
-        } else {
-            self.at.context().condition(expr, input)
-        }
+        Ok(matches!(self.value(condition, input).await?, Datum::Bool(true)))
     }
 
     /// Computes values and puts them into a row, whose columns are at these `places` if they are not the named table's.

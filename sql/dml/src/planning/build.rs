@@ -58,7 +58,7 @@ impl ChangePlan {
     ) -> SqlResult<Self> {
         let builder = Builder { role: Role::Statement, catalog, eval };
         let mut plan = builder.begin_insert(insert)?;
-        (plan.tag, plan.filter) = (CommandTag::Copy, filter.cloned().map(Exprs::one));
+        (plan.tag, plan.filter) = (CommandTag::Copy, filter.map(Exprs::condition));
         builder.finish(plan, &[])
     }
 
@@ -231,7 +231,7 @@ impl Builder<'_> {
                 let mut columns = [&insert.columns[..], &visit::columns_of(&condition)].concat();
                 columns.sort_unstable();
                 columns.dedup();
-                (plan.actions, plan.filter) = (vec![Action::insert(insert)], Some(Exprs::one(condition)));
+                (plan.actions, plan.filter) = (vec![Action::insert(insert)], Some(Exprs::condition(&condition)));
                 let row = |row: &Vec<Expr>| Assignments::new(columns.iter().map(|at| (*at, row[*at].clone())));
                 Source::Values(rows.iter().map(row).collect())
             }
@@ -296,7 +296,7 @@ impl Builder<'_> {
         let Selection { target, is_view, from, condition, cursor, .. } = *selection;
         if let Some(name) = cursor {
             let from = from.map(|from| QuerySource::new(all_of(selection.ctes, from), self.catalog));
-            let condition = condition.cloned().map(Exprs::one);
+            let condition = condition.map(Exprs::condition);
             plan.source =
                 Source::Cursor(Box::new(CursorSource { name: name.clone(), scan: target.clone(), from, condition }));
             plan.actions[0].compute(values);
@@ -419,12 +419,16 @@ fn do_update(action: &ConflictAction, defaults: &[Expr]) -> Option<(Action, DoUp
         condition.as_ref().is_some_and(|condition| !is_leaky(condition) && !needs_session(condition));
     Some((
         action,
-        DoUpdate { condition: condition.clone().map(Exprs::one), precedes_policies, reads_changes: *reads_changes },
+        DoUpdate {
+            condition: condition.as_ref().map(Exprs::condition),
+            precedes_policies,
+            reads_changes: *reads_changes,
+        },
     ))
 }
 
 fn view_checks(checks: &[ViewCheck]) -> Vec<Check> {
-    checks.iter().map(|check| Check::named(&check.view, check.condition.clone())).collect()
+    checks.iter().map(|check| Check::named(&check.view, Exprs::condition(&check.condition))).collect()
 }
 
 fn output(returning: Option<&Returning>) -> Option<Output> {

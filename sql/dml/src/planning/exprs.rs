@@ -28,6 +28,11 @@ impl Exprs {
         Self::new(vec![expr])
     }
 
+    /// For a condition that must be true, unlike that of a CHECK constraint.
+    pub(crate) fn condition(condition: &Expr) -> Self {
+        Self::one(plan::short_circuited(condition, |_| true))
+    }
+
     /// Positions of the row that they read, ascending.
     pub(crate) fn columns(&self) -> Vec<usize> {
         Vec::from_iter(self.list.iter().flat_map(columns_of).collect::<BTreeSet<_>>())
@@ -75,13 +80,13 @@ pub(crate) struct Check {
 }
 
 impl Check {
-    pub(crate) fn named(name: &str, condition: Expr) -> Self {
-        Self { name: Some(name.to_owned()), condition: Exprs::one(condition) }
+    pub(crate) fn named(name: &str, condition: Exprs) -> Self {
+        Self { name: Some(name.to_owned()), condition }
     }
 
     pub(crate) fn of_policies(policies: &[RowCheck]) -> Vec<Self> {
         let check =
-            |policy: &RowCheck| Self { name: policy.policy.clone(), condition: Exprs::one(policy.condition.clone()) };
+            |policy: &RowCheck| Self { name: policy.policy.clone(), condition: Exprs::condition(&policy.condition) };
         policies.iter().map(check).collect()
     }
 }

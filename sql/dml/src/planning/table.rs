@@ -193,7 +193,8 @@ fn checks(table: &TableDescriptor, catalog: &Catalog, eval: &EvalContext) -> Sql
     let mut checks = Vec::new();
     for constraint in table.constraints.iter().filter(|constraint| !constraint.not_enforced) {
         if let ConstraintKind::Check { expression, .. } = &constraint.kind {
-            checks.push(Check::named(&constraint.name, bind::row_expression(catalog, eval, table, expression)?));
+            let condition = Exprs::one(bind::row_expression(catalog, eval, table, expression)?);
+            checks.push(Check::named(&constraint.name, condition));
         }
     }
     checks.sort_by(|one, other| one.name.cmp(&other.name));

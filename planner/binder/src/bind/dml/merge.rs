@@ -164,7 +164,7 @@ impl Binder<'_> {
             hide_missing(scope, clause.clause_kind);
             scope.clause.set(Clause::MergeWhen);
             let condition = match &clause.predicate {
-                Some(predicate) => self.boolean(predicate, "WHEN", scope)?,
+                Some(predicate) => plan::short_circuited(&self.boolean(predicate, "WHEN", scope)?, |_| true),
                 None => truth(),
             };
             let action = self.merge_action(&clause.action, (target, written), scope)?;
@@ -177,8 +177,7 @@ impl Binder<'_> {
             actions.extend(action);
             (scope.tables, scope.columns) = all.clone();
             let kind = KINDS.iter().position(|kind| *kind == clause.clause_kind).unwrap_or_default();
-            let number = Expr::Constant { value: number, sql_type: SqlType::new(Oid::INT4) };
-            choices[kind].push((ended_by_null(condition), number));
+            choices[kind].push((condition, Expr::Constant { value: number, sql_type: SqlType::new(Oid::INT4) }));
         }
         Ok((choices, actions))
     }
@@ -415,13 +414,6 @@ fn with_flag(rows: Rows) -> Rows {
     let exprs = columns.chain([truth()]).collect();
     fields.push(Field { name: "matched".to_owned(), sql_type: SqlType::new(Oid::BOOL), origin: (0, 0) });
     Rows::Project { input: Box::new(rows), exprs, fields }
-}
-
-/// The condition of a clause as a branch of CASE, where AND would go on to the parts behind one that is NULL.
-fn ended_by_null(condition: Expr) -> Expr {
-    let Expr::And(parts) = condition else { return condition };
-    let is_true = |part| Expr::IsBool { input: Box::new(ended_by_null(part)), expected: Some(true), negated: false };
-    Expr::And(parts.into_iter().map(is_true).collect())
 }
 
 /// The number of the action for a row: of the first clause of its kind whose condition holds.
