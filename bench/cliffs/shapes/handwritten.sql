@@ -113,3 +113,6 @@ WHEN MATCHED AND s.cancelled THEN DELETE WHEN MATCHED THEN UPDATE SET note = 'ch
 -- shape: delete_parent_after_children
 DELETE FROM orders WHERE buyer_id = $user;
 DELETE FROM users WHERE id = $user;
+-- shape: lateral_with_repeated_values
+SELECT count(*), sum(u.id) FROM (SELECT g % 100 AS after FROM generate_series(1, 20000) g OFFSET 0) s,
+    LATERAL (SELECT id FROM users WHERE id > s.after ORDER BY id LIMIT 1) u;

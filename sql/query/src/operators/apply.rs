@@ -15,10 +15,7 @@ use arrow::{
     array::{Array, ArrayRef, AsArray},
     record_batch::{RecordBatch, RecordBatchOptions},
 };
-use datafusion::{
-    execution::{SendableRecordBatchStream, memory_pool::MemoryReservation},
-    physical_expr::PhysicalExprRef,
-};
+use datafusion::{execution::SendableRecordBatchStream, physical_expr::PhysicalExprRef};
 use fragment::{Column, ColumnBuilder, batch_bytes, batch_rows, from_arrow};
 use functions::{Function, resolve_aggregate};
 use futures::{StreamExt, TryStreamExt};
@@ -32,8 +29,9 @@ use types::{ArrayValue, Datum, Oid, SqlType, payload::encode_payload};
 
 use super::{
     Comparison, Inputs, Operator,
-    batched_runs::{BatchedRuns, Found},
+    batched_runs::{BatchedRuns, ResultRows},
     materialize::{Kept, RUNS_BEFORE},
+    memoize::Memo,
     run_ahead::{self, RunAhead},
 };
 use crate::{
@@ -64,8 +62,8 @@ pub(crate) struct Subplan {
 }
 
 /// The rows of a run that was made ahead of its turn.
-pub(super) enum Ahead {
-    Rows(Found),
+pub(super) enum Prefetched {
+    Rows(ResultRows),
     Batches(SendableRecordBatchStream),
 }
 
@@ -93,19 +91,23 @@ impl Subplan {
     }
 
     /// For each outer row, at least the `wanted` first rows of its run, or `None` if that has to wait for its turn.
-    pub(super) async fn ahead(&self, rows: Vec<&OuterRow>, wanted: Option<usize>) -> SqlResult<Vec<Option<Ahead>>> {
+    pub(super) async fn ahead(
+        &self,
+        rows: Vec<&OuterRow>,
+        wanted: Option<usize>,
+    ) -> SqlResult<Vec<Option<Prefetched>>> {
         let mut results = Vec::new();
         if let Some(batched) = &self.batched {
             let outer: Vec<usize> = self.outer.iter().map(|(at, _)| *at).collect();
             let found = batched.results(&self.statement, (&self.rel, &outer), &rows, wanted).await?;
-            results.extend(found.into_iter().map(|found| found.map(Ahead::Rows)));
+            results.extend(found.into_iter().map(|found| found.map(Prefetched::Rows)));
         }
         results.resize_with(rows.len(), || None);
         let open: Vec<usize> = (0..rows.len()).filter(|at| results[*at].is_none()).collect();
         if open.len() > 1 && self.ahead.is_on() {
             let rows = open.iter().map(|at| rows[*at]).collect();
             let found = self.ahead.results(self, rows, wanted.unwrap_or(usize::MAX)).await;
-            open.into_iter().zip(found).for_each(|(at, found)| results[at] = found.map(Ahead::Batches));
+            open.into_iter().zip(found).for_each(|(at, found)| results[at] = found.map(Prefetched::Batches));
         }
         Ok(results)
     }
@@ -195,16 +197,16 @@ enum Answer {
     Rows(Comparison),
 }
 
-/// Rows of the runs that are ahead, by the identities of their outer rows.
-type Results = AHashMap<Vec<u8>, Ahead>;
+/// Rows of the runs that are ahead, by the keys of their answers.
+type Results = AHashMap<Vec<u8>, Prefetched>;
 
 struct Run {
     input: SendableRecordBatchStream,
     columns: Arc<Vec<SubqueryColumn>>,
-    answers: Vec<AHashMap<Vec<u8>, Answer>>,
+    /// Of all columns, so that one can make room for another.
+    answers: Memo<Answer>,
     schema: arrow::datatypes::SchemaRef,
     statement: Arc<Statement>,
-    memory: MemoryReservation,
 }
 
 impl Operator for Apply {
@@ -216,10 +218,9 @@ impl Operator for Apply {
         let run = Run {
             input: inputs.single(),
             columns: Arc::clone(&self.columns),
-            answers: self.columns.iter().map(|_| AHashMap::new()).collect(),
+            answers: Memo::new(ANSWERS_MAX * self.columns.len(), inputs.reservation()),
             schema: inputs.schema.clone(),
             statement: Arc::clone(&self.statement),
-            memory: inputs.reservation(),
         };
         let batches = futures::stream::try_unfold(run, |mut run| async move {
             let Some(batch) = run.input.next().await else { return Ok(None) };
@@ -260,7 +261,8 @@ impl Run {
         for row in 0..rows {
             if row % run_ahead::ROWS_MAX == 0 && rows > 1 && column.plan.runs_ahead() {
                 let next = (row..rows.min(row + run_ahead::ROWS_MAX)).filter(|row| asked(*row));
-                results = column.ahead(next.map(|row| &outer[row]).collect(), &self.answers[at]).await?;
+                let next = next.map(|row| (answer_key(at, &outer[row]), &outer[row]));
+                results = column.ahead(next.filter(|(key, _)| self.answers.get(key).is_none()).collect()).await?;
             }
             if !asked(row) {
                 builder.append_null();
@@ -284,24 +286,25 @@ impl Run {
         outer: &OuterRow,
         results: &mut Results,
     ) -> SqlResult<&Answer> {
-        let identity = outer.identity();
-        if column.plan.answers_each || !self.answers[at].contains_key(&identity) {
-            let rows = match results.remove(&identity) {
-                Some(Ahead::Rows(rows)) => rows,
-                Some(Ahead::Batches(batches)) => column.read(batches).await?,
+        let key = answer_key(at, outer);
+        if column.plan.answers_each || self.answers.get(&key).is_none() {
+            let rows = match results.remove(&key) {
+                Some(Prefetched::Rows(rows)) => rows,
+                Some(Prefetched::Batches(batches)) => column.read(batches).await?,
                 None => column.read(column.plan.start(outer).await?).await?,
             };
             let answer = column.answer(rows)?;
-            let bytes = identity.len() + answer.bytes();
-            if self.answers[at].len() >= ANSWERS_MAX || self.memory.try_grow(bytes).is_err() {
-                self.answers.iter_mut().for_each(|answers| answers.clear());
-                self.memory.free();
-                self.memory.try_grow(bytes).map_err(failed)?;
-            }
-            self.answers[at].insert(identity.clone(), answer);
+            let bytes = answer.bytes();
+            self.answers.insert(key.clone(), answer, bytes)?;
         }
-        self.answers[at].get(&identity).ok_or_else(|| SqlError::internal("an answer was lost"))
+        self.answers.get(&key).ok_or_else(|| SqlError::internal("an answer was lost"))
     }
+}
+
+fn answer_key(column: usize, outer: &OuterRow) -> Vec<u8> {
+    let mut key = outer.identity();
+    key.extend(column.to_be_bytes());
+    key
 }
 
 impl Answer {
@@ -335,22 +338,20 @@ impl Ask {
 }
 
 impl SubqueryColumn {
-    /// Runs the subquery for those of some outer rows that have no answer yet.
-    async fn ahead(&self, rows: Vec<&OuterRow>, known: &AHashMap<Vec<u8>, Answer>) -> SqlResult<Results> {
-        let mut rows: BTreeMap<Vec<u8>, &OuterRow> = rows.into_iter().map(|row| (row.identity(), row)).collect();
-        rows.retain(|identity, _| !known.contains_key(identity));
+    /// Runs the subquery for some outer rows, which are known by the keys of their answers.
+    async fn ahead(&self, rows: BTreeMap<Vec<u8>, &OuterRow>) -> SqlResult<Results> {
         let results = self.plan.ahead(rows.values().copied().collect(), self.ask.wanted()).await?;
-        Ok(rows.into_keys().zip(results).filter_map(|(identity, result)| Some((identity, result?))).collect())
+        Ok(rows.into_keys().zip(results).filter_map(|(key, result)| Some((key, result?))).collect())
     }
 
     /// As many rows of a run as its answer takes.
-    async fn read(&self, batches: SendableRecordBatchStream) -> SqlResult<Found> {
+    async fn read(&self, batches: SendableRecordBatchStream) -> SqlResult<ResultRows> {
         let types = if matches!(self.ask, Ask::Exists) { Vec::new() } else { self.plan.types() };
         collect(&self.plan.statement, batches, &types, self.ask.wanted()).await
     }
 
     /// What the subquery's rows for one outer row say.
-    fn answer(&self, mut rows: Found) -> SqlResult<Answer> {
+    fn answer(&self, mut rows: ResultRows) -> SqlResult<Answer> {
         Ok(match &self.ask {
             Ask::Exists => Answer::Value(Datum::Bool(!rows.is_empty())),
             Ask::Scalar if rows.len() > 1 => return Err(more_than_one_row()),

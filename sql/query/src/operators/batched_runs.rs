@@ -21,17 +21,17 @@ const SHRINKING: usize = 4;
 const ATTEMPTS_AT_ONCE_MAX: usize = SHRINKING;
 
 /// The rows of one run.
-pub(super) type Found = Vec<Vec<Datum>>;
+pub(super) type ResultRows = Vec<Vec<Datum>>;
 
 #[derive(Debug)]
 pub(super) struct BatchedRuns {
     /// Made when a row first asks.
     plan: OnceLock<Option<Arc<RowPlan>>>,
-    pace: Mutex<Pace>,
+    backoff: Mutex<Backoff>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
-struct Pace {
+struct Backoff {
     /// Outer rows of the next attempt.
     rows: usize,
     /// Outer rows that go the vectorized way before it, and after the next single row that is too much.
@@ -41,11 +41,11 @@ struct Pace {
 
 impl Default for BatchedRuns {
     fn default() -> Self {
-        Self { plan: OnceLock::new(), pace: Mutex::new(Pace { rows: ROWS_MAX, skipped: 0, pause: 1 }) }
+        Self { plan: OnceLock::new(), backoff: Mutex::new(Backoff { rows: ROWS_MAX, skipped: 0, pause: 1 }) }
     }
 }
 
-impl Pace {
+impl Backoff {
     /// An attempt for so many rows has ended. Pauses double, so failed attempts cost the logarithm of the runs.
     fn note(&mut self, rows: usize, has_succeeded: bool) {
         match (has_succeeded, rows) {
@@ -64,7 +64,7 @@ impl BatchedRuns {
         (rel, outer): (&Rel, &[usize]),
         rows: &[&OuterRow],
         wanted: Option<usize>,
-    ) -> SqlResult<Vec<Option<Found>>> {
+    ) -> SqlResult<Vec<Option<ResultRows>>> {
         let plan = self.plan.get_or_init(|| {
             let mut rel = rel.clone();
             parameterize_outer(&mut rel, &|column| outer.partition_point(|known| *known < column));
@@ -75,10 +75,10 @@ impl BatchedRuns {
         while let Some(plan) = plan.as_ref().filter(|_| results.len() < rows.len()) {
             let left = &rows[results.len()..];
             let (skipped, count) = {
-                let mut pace = self.pace.lock();
-                let skipped = pace.skipped.min(left.len());
-                pace.skipped -= skipped;
-                (skipped, pace.rows.min(left.len()))
+                let mut backoff = self.backoff.lock();
+                let skipped = backoff.skipped.min(left.len());
+                backoff.skipped -= skipped;
+                (skipped, backoff.rows.min(left.len()))
             };
             if skipped > 0 {
                 results.resize(results.len() + skipped, None);
@@ -91,7 +91,7 @@ impl BatchedRuns {
             };
             let attempts = try_join_all(Vec::from_iter(batches.iter().map(attempt))).await?;
             let has_succeeded = attempts.iter().all(Option::is_some);
-            self.pace.lock().note(count, has_succeeded);
+            self.backoff.lock().note(count, has_succeeded);
             at_once = if count > 1 || has_succeeded { ATTEMPTS_AT_ONCE_MAX } else { 1 };
             results.extend(attempts.into_iter().map_while(|found| found).flatten().map(Some));
         }
@@ -106,13 +106,13 @@ mod tests {
 
     #[test]
     fn attempts_shrink_to_one_row_and_then_pause_longer_and_longer() {
-        let mut pace = BatchedRuns::default().pace.into_inner();
+        let mut backoff = BatchedRuns::default().backoff.into_inner();
         let mut fail = || {
-            pace.note(pace.rows, false);
-            (pace.rows, pace.skipped)
+            backoff.note(backoff.rows, false);
+            (backoff.rows, backoff.skipped)
         };
         assert_eq!([(); 7].map(|()| fail()), [(64, 0), (16, 0), (4, 0), (1, 0), (1, 1), (1, 2), (1, 4)]);
-        pace.note(1, true);
-        assert_eq!((pace.rows, pace.pause), (2, 1));
+        backoff.note(1, true);
+        assert_eq!((backoff.rows, backoff.pause), (2, 1));
     }
 }

@@ -1,6 +1,4 @@
-//! Memoization for LATERAL: outer rows with the same values share one run, as they do for a subquery in an expression.
-//!
-//! Only results of the row interpreter are kept, and it runs nothing volatile.
+//! Memoization of subqueries: outer rows with the same values share one run.
 
 use ahash::AHashMap;
 use datafusion::execution::memory_pool::MemoryReservation;
@@ -9,53 +7,72 @@ use types::Datum;
 
 use super::{
     Subplan,
-    apply::{Ahead, OuterRow},
-    batched_runs::Found,
+    apply::{OuterRow, Prefetched},
+    batched_runs::ResultRows,
 };
+use crate::context::failed;
 
-/// The largest result that is kept. Each outer row gets a copy of its own.
+/// Results that are kept of a LATERAL subquery, and the size of the largest. Each outer row gets a copy of its own.
+const RESULTS_MAX: usize = 4096;
 const RESULT_BYTES_MAX: usize = 4 << 10;
 
-/// Of all results. Beyond it, or when the statement has no more memory, they are forgotten and begun anew.
-const BYTES_MAX: usize = 16 << 20;
-
-pub(super) struct Memoized {
-    results: AHashMap<Vec<u8>, Found>,
+/// Values by the [identities](OuterRow::identity) of outer rows. When it is full, or the statement has no more memory, it begins anew.
+pub(super) struct Memo<V> {
+    values: AHashMap<Vec<u8>, V>,
+    capacity: usize,
     memory: MemoryReservation,
 }
 
-impl Memoized {
+impl<V> Memo<V> {
+    pub(super) fn new(capacity: usize, memory: MemoryReservation) -> Self {
+        Self { values: AHashMap::new(), capacity, memory }
+    }
+
+    pub(super) fn get(&self, identity: &[u8]) -> Option<&V> {
+        self.values.get(identity)
+    }
+
+    pub(super) fn insert(&mut self, identity: Vec<u8>, value: V, value_bytes: usize) -> SqlResult<()> {
+        let bytes = identity.len() + value_bytes;
+        if self.values.len() >= self.capacity || self.memory.try_grow(bytes).is_err() {
+            self.values.clear();
+            self.memory.free();
+            self.memory.try_grow(bytes).map_err(failed)?;
+        }
+        self.values.insert(identity, value);
+        Ok(())
+    }
+}
+
+/// The small results of a LATERAL subquery. Only those of the row interpreter are kept, which runs nothing volatile.
+pub(super) struct LateralMemo(Memo<ResultRows>);
+
+impl LateralMemo {
     pub(super) fn new(memory: MemoryReservation) -> Self {
-        Self { results: AHashMap::new(), memory }
+        Self(Memo::new(RESULTS_MAX, memory))
     }
 
     /// As [`Subplan::ahead`] for all rows of each run.
-    pub(super) async fn ahead(&mut self, plan: &Subplan, rows: &[OuterRow]) -> SqlResult<Vec<Option<Ahead>>> {
+    pub(super) async fn ahead(&mut self, plan: &Subplan, rows: &[OuterRow]) -> SqlResult<Vec<Option<Prefetched>>> {
         let identities = Vec::from_iter(rows.iter().map(OuterRow::identity));
-        let known = |identity| self.results.get(identity).cloned().map(Ahead::Rows);
+        let known = |identity: &Vec<u8>| self.0.get(identity).cloned().map(Prefetched::Rows);
         let mut results = Vec::from_iter(identities.iter().map(known));
         let open = Vec::from_iter((0..rows.len()).filter(|at| results[*at].is_none()));
         let found = plan.ahead(open.iter().map(|at| &rows[*at]).collect(), None).await?;
         for (at, result) in open.into_iter().zip(found) {
-            if let Some(Ahead::Rows(rows)) = &result {
-                self.keep(&identities[at], rows);
+            if let Some(Prefetched::Rows(rows)) = &result
+                && let bytes @ ..=RESULT_BYTES_MAX = bytes_of(rows)
+                && self.0.get(&identities[at]).is_none()
+            {
+                self.0.insert(identities[at].clone(), rows.clone(), bytes)?;
             }
             results[at] = result;
         }
         Ok(results)
     }
+}
 
-    fn keep(&mut self, identity: &[u8], rows: &Found) {
-        let values: usize = rows.iter().flatten().map(|value| size_of::<Datum>() + value.heap_bytes()).sum();
-        let bytes = identity.len() + (rows.len() + 2) * size_of::<Found>() + values;
-        if bytes > RESULT_BYTES_MAX || self.results.contains_key(identity) {
-            return;
-        }
-        if self.memory.size() + bytes > BYTES_MAX || self.memory.try_grow(bytes).is_err() {
-            self.results.clear();
-            self.memory.free();
-            return;
-        }
-        self.results.insert(identity.to_vec(), rows.clone());
-    }
+fn bytes_of(rows: &ResultRows) -> usize {
+    let values: usize = rows.iter().flatten().map(|value| size_of::<Datum>() + value.heap_bytes()).sum();
+    (rows.len() + 2) * size_of::<ResultRows>() + values
 }

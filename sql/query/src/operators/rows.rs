@@ -20,9 +20,9 @@ use types::{Datum, Oid};
 
 use super::{
     Inputs, Operator, Subplan,
-    apply::Ahead,
+    apply::Prefetched,
     keys::{evaluate, relabel},
-    memoize::Memoized,
+    memoize::LateralMemo,
     run_ahead,
 };
 use crate::context::{Statement, failed};
@@ -182,8 +182,8 @@ struct LateralRun {
     right: Option<SendableRecordBatchStream>,
     matched: bool,
     /// The results for the next left rows, as far as they have run ahead.
-    ahead: VecDeque<Option<Ahead>>,
-    memoized: Memoized,
+    ahead: VecDeque<Option<Prefetched>>,
+    memo: LateralMemo,
 }
 
 impl Operator for Lateral {
@@ -204,7 +204,7 @@ impl Operator for Lateral {
             right: None,
             matched: false,
             ahead: VecDeque::new(),
-            memoized: Memoized::new(inputs.reservation()),
+            memo: LateralMemo::new(inputs.reservation()),
         };
         let batches = stream::try_unfold(run, |mut run| async move {
             let batch = run.next().await?;
@@ -249,17 +249,17 @@ impl LateralRun {
             };
             if self.ahead.is_empty() && *row + 1 < outer.len() && self.plan.runs_ahead() {
                 let next = &outer[*row..outer.len().min(*row + run_ahead::ROWS_MAX)];
-                self.ahead = self.memoized.ahead(&self.plan, next).await?.into();
+                self.ahead = self.memo.ahead(&self.plan, next).await?.into();
             }
-            if self.filter.is_none() && matches!(self.ahead.front(), Some(Some(Ahead::Rows(_)))) {
+            if self.filter.is_none() && matches!(self.ahead.front(), Some(Some(Prefetched::Rows(_)))) {
                 match self.joined_ahead()? {
                     joined if joined.num_rows() > 0 => return Ok(Some(joined)),
                     _ => continue,
                 }
             }
             self.right = Some(match self.ahead.pop_front().flatten() {
-                Some(Ahead::Batches(batches)) => batches,
-                Some(Ahead::Rows(rows)) => {
+                Some(Prefetched::Batches(batches)) => batches,
+                Some(Prefetched::Rows(rows)) => {
                     let right = self.right_batch(&rows)?;
                     Box::pin(RecordBatchStreamAdapter::new(right.schema(), stream::iter([Ok(right)])))
                 }
@@ -277,8 +277,8 @@ impl LateralRun {
         let (mut places, mut right) = (Vec::new(), Vec::new());
         while right.len() < self.batch_rows
             && let Some((.., row)) = self.batch
-            && let Some(Some(Ahead::Rows(mut rows))) =
-                self.ahead.pop_front_if(|next| matches!(next, Some(Ahead::Rows(_))))
+            && let Some(Some(Prefetched::Rows(mut rows))) =
+                self.ahead.pop_front_if(|next| matches!(next, Some(Prefetched::Rows(_))))
         {
             if rows.is_empty() && self.outer {
                 rows.push(vec![Datum::Null; self.right_types.len()]);
