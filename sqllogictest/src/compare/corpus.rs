@@ -11,6 +11,13 @@ use super::steps::{Act, Engine, Step};
 
 const REASON: &str = "Differs:";
 
+/// Whether plain PostgreSQL 15 has the features of a file. Those that need pgvector say so in their first line.
+pub(super) fn is_comparable(path: &Path) -> bool {
+    let text = std::fs::read_to_string(path).expect("a file of the corpus can be read");
+    let is_later = path.parent().is_some_and(|folder| folder.ends_with("later_versions"));
+    !is_later && !text.lines().next().is_some_and(|line| line.contains("pgvector"))
+}
+
 /// A difference that is meant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Difference {

@@ -49,6 +49,7 @@ pub(crate) fn asked(arguments: &[String], corpus: &[PathBuf]) -> bool {
         return false;
     }
     let scripts = Scripts::of(Path::new(folder));
+    let corpus = &Vec::from_iter(corpus.iter().filter(|path| corpus::is_comparable(path)).cloned());
     let sections = [
         Section {
             title: "PostgreSQL's regression files",

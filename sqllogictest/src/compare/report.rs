@@ -16,6 +16,8 @@ columns, command tags and SQLSTATEs; not messages, notices and plans.
 * *rows*: both succeed and answer different rows.
 * *unexplained*: those among these for which no reason is listed below the table.
 * *not counted*: PostgreSQL itself answers differently when it is asked twice.
+
+Files of the corpus that need a later version or pgvector are left out.
 ";
 
 const HEAD: &str = "
