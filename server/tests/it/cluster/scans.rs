@@ -180,3 +180,22 @@ async fn a_short_page_over_many_slots_is_read_once() {
     assert!(lines.iter().any(|line| line.trim() == "Alternative"), "{lines:#?}");
     assert!(lines.iter().any(|line| line == "Rows from Shards: 15"), "{lines:#?}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_page_that_skips_many_rows_reads_each_once() {
+    let cluster = Cluster::start(1);
+    let client = client(&cluster.nodes[0]).await;
+    let tables = "CREATE TABLE owners AS SELECT 1 AS id; ALTER TABLE owners ADD PRIMARY KEY (id);
+        CREATE TABLE things (id int PRIMARY KEY, owner int, day int); CREATE INDEX ON things (day);
+        INSERT INTO things SELECT n, CASE WHEN n >= 300 THEN 1 END, n / 40 FROM generate_series(0, 999) n; ANALYZE";
+    client.batch_execute(tables).await.expect("tables");
+    let page = "SELECT t.id FROM things t JOIN owners o ON o.id = t.owner ORDER BY t.day, t.id DESC LIMIT 30";
+    let ids: Vec<i32> = client.query(page, &[]).await.expect("a page").iter().map(|row| row.get(0)).collect();
+    assert_eq!(ids, Vec::from_iter((300..320).rev().chain((350..360).rev())));
+    let lines = client.query(&format!("EXPLAIN ANALYZE {page}"), &[]).await.expect("a plan");
+    let lines: Vec<String> = lines.iter().map(|line| line.get(0)).collect();
+    assert!(lines.iter().any(|line| line.contains("Incremental Sort")), "{lines:#?}");
+    let read = lines.iter().find_map(|line| line.strip_prefix("Rows from Shards: ")?.parse::<u32>().ok());
+    // At most all things, the first short run once more, and the owner for each run.
+    assert!(read.is_some_and(|read| read <= 1040), "{lines:#?}");
+}

@@ -88,17 +88,22 @@ impl Distinct {
         values: impl Iterator<Item = &'v Datum>,
         make: impl FnOnce() -> Frame,
     ) -> usize {
-        let mut bytes = Vec::with_capacity(32);
-        for value in values {
-            let start = bytes.len();
-            bytes.push(u8::from(value.is_null()));
-            encode_payload(value, &mut bytes);
-            let length = bytes.len() - start;
-            bytes.extend_from_slice(&length.to_be_bytes());
-        }
-        *self.known.entry((number, bytes)).or_insert_with(|| {
+        *self.known.entry((number, identity(values))).or_insert_with(|| {
             self.frames.push(make());
             self.frames.len() - 1
         })
     }
+}
+
+/// Bytes that are equal only for the very same values.
+pub(super) fn identity<'v>(values: impl Iterator<Item = &'v Datum>) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(32);
+    for value in values {
+        let start = bytes.len();
+        bytes.push(u8::from(value.is_null()));
+        encode_payload(value, &mut bytes);
+        let length = bytes.len() - start;
+        bytes.extend_from_slice(&length.to_be_bytes());
+    }
+    bytes
 }

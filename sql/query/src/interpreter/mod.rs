@@ -33,6 +33,7 @@ mod plan;
 mod profile;
 mod run;
 mod sort;
+mod suspended;
 mod table_read;
 mod volatile_tail;
 

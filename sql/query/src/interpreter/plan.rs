@@ -30,6 +30,7 @@ use super::{
     operator::Operator,
     profile::Profile,
     run::Run,
+    suspended::Suspended,
     volatile_tail::VolatileTail,
 };
 use crate::{
@@ -181,6 +182,7 @@ impl RowPlan {
             virtuals: None,
             budget: Budget::in_place(&spent),
             profile: None,
+            suspended: &Suspended::default(),
         };
         let wanted = self.tail.is_empty().then_some(1);
         // Without tables it waits only to let other tasks run.
@@ -235,7 +237,14 @@ impl RowPlan {
         wanted: Option<usize>,
     ) -> SqlResult<Option<Vec<Vec<Row>>>> {
         let (spent, frames) = (Spent::default(), Vec::from_iter(params.map(Frame::new)));
-        let run = Run { reader: Some(reader), session, virtuals: None, budget: Budget::new(&spent, 0), profile: None };
+        let run = Run {
+            reader: Some(reader),
+            session,
+            virtuals: None,
+            budget: Budget::new(&spent, 0),
+            profile: None,
+            suspended: &Suspended::default(),
+        };
         let found = self.outcome(run.rows(&self.root, &frames, wanted).await)?;
         Ok(found.map(|found| found.into_iter().map(|found| found.rows).collect()))
     }
@@ -285,7 +294,14 @@ impl RowPlan {
         let Some(params) = context.params.get(..self.parameters) else { return Ok(None) };
         let spent = Spent::default();
         let budget = Budget::new(&spent, self.catalog_rows);
-        let run = Run { reader: Some(reader), session: context.session, virtuals, budget, profile };
+        let run = Run {
+            reader: Some(reader),
+            session: context.session,
+            virtuals,
+            budget,
+            profile,
+            suspended: &Suspended::default(),
+        };
         let frames = [Frame::new(params.to_vec())];
         Ok(self.outcome(run.rows(&self.root, &frames, wanted).await)?.and_then(|mut found| found.pop()))
     }

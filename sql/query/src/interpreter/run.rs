@@ -1,7 +1,7 @@
 //! Runs the operators of a row plan.
 //!
 //! An operator is asked for the first rows of each frame, or for all. Where filters leave too few, it runs again over a longer
-//! beginning of its input. So no operator keeps a state.
+//! beginning of its input. So no operator keeps a state, but for the [reads](super::suspended) that it continues.
 
 use std::time::Instant;
 
@@ -21,6 +21,7 @@ use super::{
     operator::{Operator, Step},
     profile::Profile,
     sort::{sorted, with_all_peers},
+    suspended::Suspended,
 };
 
 /// By how much more of its input an operator asks when filters have left too few rows. All runs together read at most three
@@ -55,6 +56,7 @@ pub(super) struct Run<'r> {
     pub(super) virtuals: Option<&'r dyn VirtualTables>,
     pub(super) budget: Budget<'r>,
     pub(super) profile: Option<&'r Profile>,
+    pub(super) suspended: &'r Suspended,
 }
 
 impl<'r> Run<'r> {

@@ -31,6 +31,7 @@ use super::{
     nearest::NearestRead,
     operator::Operator,
     run::Run,
+    suspended::SUSPENDED_ENTRIES_MIN,
 };
 use crate::scan::paths_of;
 
@@ -166,16 +167,22 @@ struct Found {
     entries: Vec<Entry>,
     answered: Answered,
     ended: bool,
+    /// So many of the entries an earlier run has had.
+    repeated: usize,
+    /// The read without these entries, if it may be continued.
+    rest: Option<Box<Reading>>,
 }
 
 /// A path that is being read.
-struct Reading {
+pub(super) struct Reading {
     cursor: Cursor,
     entries: Vec<Entry>,
     /// The entries that suffice, unless all are needed.
     count: Option<usize>,
     answered: Answered,
     counted: Counted,
+    /// Entries that earlier runs have had.
+    repeated: usize,
 }
 
 impl Reading {
@@ -191,7 +198,7 @@ impl Reading {
             FILTERED_ENTRIES_MIN
         };
         let count = asked.map(|asked| asked.max(least));
-        Self { cursor: Cursor::new(path, covering, count), entries: Vec::new(), count, answered, counted }
+        Self { cursor: Cursor::new(path, covering, count), entries: Vec::new(), count, answered, counted, repeated: 0 }
     }
 
     fn needs_more(&self) -> bool {
@@ -204,7 +211,18 @@ impl Reading {
         if !is_ordered && ended && (count.is_none() || entries.len() <= KEY_ORDER_MAX) {
             entries.sort_unstable_by(|a, b| a.0.cmp(&b.0));
         }
-        Found { entries, answered, ended }
+        Found { entries, answered, ended, repeated: 0, rest: None }
+    }
+
+    /// The same for an ordered read that a later run may continue.
+    fn found_so_far(mut self) -> Found {
+        let Some(count) = self.count.filter(|_| self.entries.len() >= SUSPENDED_ENTRIES_MIN) else {
+            return self.found(true);
+        };
+        let entries = Vec::from_iter(self.entries.drain(..count.min(self.entries.len())));
+        let (ended, repeated) = (self.entries.is_empty() && self.cursor.has_ended(), self.repeated);
+        self.repeated = repeated.max(entries.len());
+        Found { entries, answered: self.answered, ended, repeated, rest: Some(Box::new(self)) }
     }
 }
 
@@ -262,11 +280,17 @@ impl Run<'_> {
         if let Some(nearest) = &leaf.paths.nearest {
             return Box::pin(NearestRead { run: self, read, leaf, nearest }.of_frames(&frames, asked)).await;
         }
+        let is_ordered = !read.goal.order.is_empty();
+        let may_continue = is_ordered && asked.is_some() && frames.len() == 1;
         let mut found: Vec<Found> = Vec::with_capacity(frames.len());
         for frames in frames.chunks(CONCURRENT_FRAMES) {
             let mut readings = Vec::with_capacity(frames.len());
             for frame in frames {
                 self.budget.spend(1)?;
+                if may_continue && let Some(reading) = self.suspended.take(leaf, frame) {
+                    readings.push(Reading { count: asked, ..reading });
+                    continue;
+                }
                 let path = leaf.path(&read.goal, &self.context(frame))?.ok_or(Stop::TooMany)?;
                 path.count_scan(&leaf.table, self.session);
                 let slots = leaf.slots(&path);
@@ -275,7 +299,9 @@ impl Run<'_> {
                 readings.push(Reading::new(read, leaf, path, asked));
             }
             self.read_entries(&mut readings).await?;
-            found.extend(readings.into_iter().map(|reading| reading.found(!read.goal.order.is_empty())));
+            let finish =
+                |reading: Reading| if may_continue { reading.found_so_far() } else { reading.found(is_ordered) };
+            found.extend(readings.into_iter().map(finish));
         }
         self.fetched(read, leaf, frames, found).await
     }
@@ -292,6 +318,8 @@ impl Run<'_> {
             entries: keys.into_iter().map(|key| (key, None)).collect(),
             answered: Answered::default(),
             ended: true,
+            repeated: 0,
+            rest: None,
         };
         Ok(self.fetched(read, leaf, vec![frame], vec![found]).await?.swap_remove(0).rows)
     }
@@ -361,10 +389,14 @@ impl Run<'_> {
 
     fn decoded(self, read: &TableRead, leaf: &Leaf, frame: &Frame, found: Found) -> Attempt<Rows> {
         let mut rows = Vec::with_capacity(found.entries.len());
-        for (key, value) in found.entries {
+        if let Some(mut rest) = found.rest {
+            rest.entries.splice(0..0, found.entries.iter().cloned());
+            self.suspended.put(leaf, frame, *rest);
+        }
+        for (at, (key, value)) in found.entries.into_iter().enumerate() {
             let Some(value) = value else { continue };
             self.budget.spend(value.len() / UNIT_BYTES)?;
-            if let Some(profile) = self.profile {
+            if let Some(profile) = self.profile.filter(|_| at >= found.repeated) {
                 profile.add_sent(key.len() + value.len());
             }
             let mut row = leaf.decode(&key, &value)?;
