@@ -151,14 +151,20 @@ pub(super) struct Parent {
 }
 
 impl Parent {
-    /// `None` if nothing can refer to it.
+    /// `None` if nothing in the key's table or partition can refer to it.
     pub(super) fn of(key: &ForeignKey, event: &Event, children: Option<&[Bytes]>, eval: &EvalContext) -> Option<Self> {
         let values = key.sought_values(&parent_row(key, &event.values), eval)?;
-        Some(Self {
-            values,
-            new_key: event.values[key.columns.len()..].to_vec(),
-            children: children.map(<[_]>::to_vec),
-        })
+        Some(Self::new(key, event, values, children))
+    }
+
+    /// For work on behalf of all partitions. `None` if nothing in any of them can refer to it.
+    pub(super) fn of_all_partitions(key: &ForeignKey, event: &Event, eval: &EvalContext) -> Option<Self> {
+        let values = key.child_values(&parent_row(key, &event.values), eval)?;
+        Some(Self::new(key, event, values, None))
+    }
+
+    fn new(key: &ForeignKey, event: &Event, values: Vec<Datum>, children: Option<&[Bytes]>) -> Self {
+        Self { values, new_key: event.values[key.columns.len()..].to_vec(), children: children.map(<[_]>::to_vec) }
     }
 }
 

@@ -45,7 +45,7 @@ pub(super) async fn apply(
             _ => error,
         });
     }
-    let Some(parent) = Parent::of(key, event, None, at.eval) else { return Ok(None) };
+    let Some(parent) = Parent::of_all_partitions(key, event, at.eval) else { return Ok(None) };
     let owner = RunAs::ReferentialAction(table.owner).enter(at.catalog(), at.eval)?;
     let assigned = new_values(key, is_delete, &parent, At { eval: &owner.eval, ..at })?;
     let columns = key.columns.iter().chain(key.changed_columns(is_delete).iter().take(assigned.len()));
