@@ -114,7 +114,10 @@ async fn queries_give_the_rows_of_postgresql() {
         // What is refused by name on every target is no wrong row.
         let is_refused = |answer: &Answer| answer.as_ref().is_err_and(|error| error.starts_with("0A000"));
         let is_unsupported = answers[..targets.len()].iter().all(is_refused);
-        unsupported += usize::from(is_unsupported);
+        if let (true, Err(refusal)) = (is_unsupported, &answers[0]) {
+            println!("seed {seed}: {refusal}");
+            unsupported += 1;
+        }
         let is_compared = expected != "error" && !is_unsupported;
         let differs = |(_, answer): &(_, &Answer)| is_compared && digest(&query.0, answer) != expected;
         if let Some(((name, ..), wrong)) = targets.iter().zip(&answers).find(differs) {
