@@ -53,9 +53,8 @@ def test_the_runs_of_a_correlated_subquery_share_their_round_trips(connection, q
     # The window keeps the query from the row interpreter.
     series = "WITH series AS (SELECT row_number() OVER ()::int - 1 AS g FROM generate_series(1, 200))"
     stored, rows = dict(connection.execute("SELECT id, n FROM counters")), []
-    # Concurrent requests count as one round trip only if they overlap, which a busy machine can prevent.
-    count = min(shapes.counted(connection, lambda: rows.extend(connection.execute(f"{series} {query} ORDER BY g")))[0] for _ in range(RUNS))
-    assert rows == RUNS * [(g, stored[max(below)] if (below := [id for id in stored if id <= g]) else None) for g in range(200)]
+    count = shapes.counted(connection, lambda: rows.extend(connection.execute(f"{series} {query} ORDER BY g")))[0]
+    assert rows == [(g, stored[max(below)] if (below := [id for id in stored if id <= g]) else None) for g in range(200)]
     assert count <= 8
 
 
