@@ -1,4 +1,4 @@
-//! Ordered reads that have stopped early. An operator that runs again over more of its input continues them, so no row is read twice.
+//! Ordered reads that have stopped early. An operator that runs again over more of its input continues the long ones.
 
 use parking_lot::Mutex;
 
