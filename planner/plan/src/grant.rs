@@ -88,6 +88,8 @@ pub struct GrantRole {
     pub options: MembershipOptions,
     /// GRANTED BY.
     pub granted_by: Option<RoleName>,
+    /// REVOKE also takes the grants that depend on these.
+    pub cascade: bool,
 }
 
 /// ALTER DEFAULT PRIVILEGES.

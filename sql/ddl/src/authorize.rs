@@ -209,7 +209,7 @@ impl Draft {
             CommentObject::LargeObject(_) | CommentObject::Extension(_) | CommentObject::Search(..) => Ok(()),
             CommentObject::Schema(name) => self.check_owns_schema(rights, name),
             CommentObject::Database(name) => self.check_owns_database(rights, name),
-            CommentObject::Role(_) if self.manages_roles() => Ok(()),
+            CommentObject::Role(name) if self.manages(self.role_oid(name)?) => Ok(()),
             CommentObject::Role(_) => Err(refused("must have CREATEROLE privilege")),
             CommentObject::Statistics(name) => match self.find_statistics(name) {
                 Ok(found) => rights.check_owns(&Descriptor::Statistics(found)),

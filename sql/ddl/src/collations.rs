@@ -64,7 +64,7 @@ impl Changes<'_> {
     pub(crate) async fn drop_collations(&mut self, found: &[(Oid, Oid)], cascade: bool) -> SqlResult<()> {
         for (schema, oid) in found {
             let Some(collation) = self.draft.collation(*schema, *oid) else { continue };
-            if !self.draft.actor.superuser && !self.draft.rights().may_become(collation.owner) {
+            if !self.draft.rights().has_role(collation.owner) {
                 return Err(refused(format!("must be owner of collation {}", collation.name)));
             }
         }

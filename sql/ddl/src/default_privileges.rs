@@ -62,7 +62,7 @@ impl Draft {
         }
         let owner = |name| {
             let role = self.role_named(name)?;
-            match self.rights().may_become(role.oid) {
+            match self.rights().has_role(role.oid) {
                 true => Ok(role.oid),
                 false => Err(refused(format!("must be member of role \"{}\"", role.name))),
             }

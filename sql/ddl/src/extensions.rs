@@ -239,7 +239,7 @@ impl Draft {
         let Some((schema, found)) = self.catalog.extension(name) else {
             return Err(SqlError::new(SqlState::UndefinedObject, format!("extension \"{name}\" does not exist")));
         };
-        if !self.actor.superuser && !self.rights().may_become(found.owner) {
+        if !self.rights().has_role(found.owner) {
             return Err(refused(format!("must be owner of extension {}", found.name)));
         }
         Ok((schema, found.clone()))

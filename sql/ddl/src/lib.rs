@@ -33,6 +33,7 @@ mod exclusions;
 mod extensions;
 mod foreign_keys;
 mod grant_targets;
+mod grantors;
 mod grants;
 mod identity;
 mod index_changes;

@@ -49,6 +49,9 @@ impl Changes<'_> {
         self.drop_large_objects(&roles).await?;
         let mut doomed = Vec::new();
         for role in &roles {
+            for (granted, member) in self.draft.memberships_granted_by(*role) {
+                self.revoke(granted, (member, *role), None)?;
+            }
             for found in role_uses(&self.draft.catalog, *role) {
                 match found {
                     RoleUse::Owner(oid) => doomed.extend(self.draft.target_of(oid)),

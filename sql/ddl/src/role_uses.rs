@@ -128,12 +128,21 @@ impl Changes<'_> {
         if role.superuser && !self.draft.actor.superuser {
             return Err(refused("must be superuser to drop superusers"));
         }
+        if !self.draft.manages(role.oid) {
+            return Err(refused("permission denied to drop role"));
+        }
         if role.oid == catalog_store::BOOTSTRAP_ROLE || role.name.starts_with("pg_") {
             let message = format!("cannot drop role {} because it is required by the database system", role.name);
             return Err(SqlError::new(SqlState::DependentObjectsStillExist, message));
         }
         let mut lines: Vec<String> =
             role_uses(&self.draft.catalog, role.oid).iter().map(|found| self.draft.describe_use(found)).collect();
+        for (granted, member) in self.draft.memberships_granted_by(role.oid) {
+            if member != role.oid {
+                let (granted, member) = (self.draft.role_with(granted)?, self.draft.role_with(member)?);
+                lines.push(format!("privileges for membership of role {} in role {}", member.name, granted.name));
+            }
+        }
         let (large_objects, elsewhere) = self.large_objects_of_role(role.oid).await?;
         lines.extend(large_objects);
         let jobs = catalog_store::jobs::Job::all(self.store.client()).await?;

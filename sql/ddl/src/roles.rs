@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use catalog::{Descriptor, RoleDescriptor};
 use catalog_store::BOOTSTRAP_ROLE;
-use plan::{RoleName, RoleOptions};
+use plan::{MembershipOptions, RoleName, RoleOptions};
 use sql_error::{Notice, Severity, SqlError, SqlResult, SqlState};
 use types::{CastContext, Datum, Oid, SqlType};
 
@@ -26,6 +26,11 @@ impl Changes<'_> {
         let role = self.with_options(role, options)?;
         let oid = role.oid;
         self.put(Descriptor::Role(Arc::new(role)))?;
+        let (creator, is_ordinary) = (self.draft.actor.role, !self.draft.actor.superuser);
+        if is_ordinary && self.draft.eval.enforces_18() {
+            let options = MembershipOptions { admin: Some(true), inherit: Some(false), set: Some(false) };
+            self.add_members_by(&*self.draft.role_with(oid)?, &[creator], (BOOTSTRAP_ROLE, options))?;
+        }
         for role in options.in_roles.iter().flatten() {
             let role = self.draft.role_named(role)?;
             self.add_members(&role, &[oid], false)?;
@@ -37,13 +42,12 @@ impl Changes<'_> {
             self.add_members(&role, &members, admin)?;
         }
         let granted = self.draft.setting("createrole_self_grant").to_lowercase();
-        if !self.draft.actor.superuser && !granted.trim().is_empty() {
-            let options = plan::MembershipOptions {
+        if is_ordinary && !granted.trim().is_empty() {
+            let options = MembershipOptions {
                 admin: None,
                 inherit: Some(granted.contains("inherit")),
                 set: Some(granted.contains("set")),
             };
-            let creator = self.draft.actor.role;
             self.add_members_by(&*self.draft.role_with(oid)?, &[creator], (creator, options))?;
         }
         Ok(())
@@ -82,7 +86,7 @@ impl Changes<'_> {
         if role.superuser && !self.draft.actor.superuser {
             return Err(refused("must be superuser to rename superusers"));
         }
-        if !self.draft.manages_roles() {
+        if !self.draft.manages(role.oid) {
             return Err(refused("permission denied to rename role"));
         }
         let renamed = RoleDescriptor { name: new_name.to_owned(), ..RoleDescriptor::clone(&role) };
@@ -106,6 +110,14 @@ impl Changes<'_> {
         match &options.password {
             None => {}
             Some(None) => role.password = None,
+            Some(Some(password)) if scram::is_md5(password) => {
+                // A former password gives way to one that nobody knows: a cluster without any may trust its clients.
+                role.password = role.password.map(|_| scram::unusable_verifier());
+                let message = format!("role \"{}\" has no usable password, since MD5 hashes are not supported", role.name);
+                let hint = "Set the password again with ALTER ROLE … PASSWORD or psql's \\password.";
+                let message = SqlError::new(SqlState::Warning, message).with_hint(hint);
+                self.notices.push(Notice { severity: Severity::Warning, message });
+            }
             Some(Some(password)) => {
                 role.password = scram::verifier_of(password)?;
                 if role.password.is_none() {
@@ -153,6 +165,9 @@ impl Draft {
         if self.actor.superuser {
             return Ok(());
         }
+        if self.eval.enforces_18() {
+            return self.check_has_attributes(options, |given| given == Some(true));
+        }
         let given = [
             (options.superuser, "superusers".to_owned()),
             (options.replication, format!("replication {whom}")),
@@ -164,25 +179,43 @@ impl Draft {
         }
     }
 
+    /// From version 16 on, a role gives or takes only attributes that it has itself.
+    fn check_has_attributes(&self, options: &RoleOptions, counts: fn(Option<bool>) -> bool) -> SqlResult<()> {
+        let own = self.role_with(self.actor.role)?;
+        let attributes = [
+            ("SUPERUSER", options.superuser, own.superuser),
+            ("CREATEDB", options.create_db, own.create_db),
+            ("REPLICATION", options.replication, own.replication),
+            ("BYPASSRLS", options.bypass_rls, own.bypass_rls),
+        ];
+        match attributes.iter().find(|(_, given, has)| counts(*given) && !has) {
+            Some((name, ..)) => Err(refused(format!("only roles with the {name} attribute may set it for others"))),
+            None => Ok(()),
+        }
+    }
+
     fn check_may_alter(&self, role: &RoleDescriptor, options: &RoleOptions) -> SqlResult<()> {
         let attribute = |what: &str| format!("must be superuser to alter {what} roles or change {what} attribute");
         if role.superuser || options.superuser.is_some() {
             return Err(refused(attribute("superuser")));
         }
-        if role.replication || options.replication.is_some() {
+        if self.eval.enforces_18() {
+            self.check_has_attributes(options, |given| given.is_some())?;
+        } else if role.replication || options.replication.is_some() {
             return Err(refused(attribute("replication")));
-        }
-        if options.bypass_rls.is_some() {
+        } else if options.bypass_rls.is_some() {
             return Err(refused("must be superuser to change bypassrls attribute"));
         }
         let others = options.login.is_some()
             || options.create_role.is_some()
             || options.create_db.is_some()
             || options.inherit.is_some()
+            || options.replication.is_some()
+            || options.bypass_rls.is_some()
             || options.connection_limit.is_some()
             || options.valid_until.is_some();
         let own_password = role.oid == self.actor.role && options.password.is_some() && !others;
-        if self.manages_roles() || own_password { Ok(()) } else { Err(refused("permission denied")) }
+        if self.manages(role.oid) || own_password { Ok(()) } else { Err(refused("permission denied")) }
     }
 
     /// A time given as text; infinity is as if none was given, but shown.

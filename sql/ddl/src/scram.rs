@@ -23,15 +23,23 @@ pub(crate) fn verifier_of(password: &str) -> SqlResult<Option<String>> {
     if is_verifier(password) {
         return Ok(Some(password.to_owned()));
     }
-    if password.len() == 35 && password.starts_with("md5") {
-        return Err(SqlError::unsupported("MD5 passwords"));
-    }
     if password.len() > PASSWORD_BYTES_MAX {
         let message = format!("password is longer than {PASSWORD_BYTES_MAX} bytes");
         return Err(SqlError::new(SqlState::InvalidParameterValue, message));
     }
     let salt: [u8; SALT_BYTES] = rand::random();
     Ok(Some(verifier(&prepared(password), &salt, ITERATIONS)))
+}
+
+/// Whether a password is given as an MD5 hash, as in the dump of an old cluster.
+pub(crate) fn is_md5(password: &str) -> bool {
+    let is_digit = |byte: u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
+    password.strip_prefix("md5").is_some_and(|hash| hash.len() == 32 && hash.bytes().all(is_digit))
+}
+
+/// The verifier of a random password.
+pub(crate) fn unusable_verifier() -> String {
+    verifier(&BASE64.encode(rand::random::<[u8; 32]>()), &rand::random::<[u8; SALT_BYTES]>(), ITERATIONS)
 }
 
 /// A password as clients hash it: normalized by SASLprep (RFC 4013), or as it is where that prohibits it or leaves nothing.

@@ -38,7 +38,7 @@ impl Changes<'_> {
         if role.superuser && !self.draft.actor.superuser {
             return Err(refused("must be superuser to alter superusers"));
         }
-        if !self.draft.manages_roles() && role.oid != self.draft.actor.role {
+        if !self.draft.manages(role.oid) && role.oid != self.draft.actor.role {
             return Err(refused("permission denied"));
         }
         let place = database.map_or(Oid::INVALID, |database| database.oid);

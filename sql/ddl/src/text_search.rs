@@ -315,7 +315,7 @@ impl Draft {
             }
         };
         match own {
-            Some((schema, owner)) if self.actor.superuser || self.rights().may_become(owner) => Ok((schema, oid)),
+            Some((schema, owner)) if self.rights().has_role(owner) => Ok((schema, oid)),
             Some(_) => Err(refused(format!("must be owner of {} {}", kind.word(), name.join(".")))),
             None => Err(SqlError::unsupported(format!("changing the built-in {} {}", kind.word(), name.join(".")))),
         }

@@ -67,6 +67,11 @@ impl Draft {
     pub(crate) fn manages_roles(&self) -> bool {
         self.actor.superuser || self.role_with(self.actor.role).is_ok_and(|role| role.create_role)
     }
+
+    /// Whether it may manage this one. From version 16 on, that also takes the ADMIN option.
+    pub(crate) fn manages(&self, role: Oid) -> bool {
+        self.manages_roles() && (!self.eval.enforces_18() || self.rights().administers(role))
+    }
 }
 
 /// 42501

@@ -57,6 +57,12 @@ impl EvalContext {
         self.format.version == types::PgVersion::V18
     }
 
+    /// Whether the rules of PostgreSQL 18 about roles and event triggers hold. An ordinary role cannot switch them off.
+    pub fn enforces_18(&self) -> bool {
+        let enforced = || self.host.as_deref()?.setting("sharddb.enforced_postgresql_version");
+        self.presents_18() || enforced().is_some_and(|version| version == "18")
+    }
+
     /// Whether `session_replication_role` is replica, which switches off foreign keys and ordinary triggers and rules.
     pub fn is_replica(&self) -> bool {
         let role = self.host.as_deref().and_then(|host| host.setting("session_replication_role"));

@@ -5,8 +5,9 @@
 
 use catalog::{Catalog, rights::Rights};
 use sql_error::{SqlError, SqlResult, SqlState};
+use types::PgVersion;
 
-use crate::{Context, Parameter, Settings, identity::Identities, parameter, text::own_search_configuration};
+use crate::{Context, ENFORCED_VERSION, PRESENTED_VERSION, Parameter, Settings, identity::Identities, parameter, text::own_search_configuration};
 
 const ROLE: &str = "role";
 const SESSION_AUTHORIZATION: &str = "session_authorization";
@@ -33,7 +34,14 @@ impl Gate<'_> {
             check_privilege(parameter, Rights::of(self.catalog, &user).is_superuser())?;
             check_not_of_pool(name)?;
         }
-        self.assign(settings, name, value, local)
+        self.assign(settings, name, value, local)?;
+        if name.eq_ignore_ascii_case(PRESENTED_VERSION)
+            && Rights::of(self.catalog, &self.identities.names(settings, self.catalog).1).is_superuser()
+        {
+            let presented = settings.shown_value(PRESENTED_VERSION).to_owned();
+            settings.put(ENFORCED_VERSION, &presented, local);
+        }
+        Ok(())
     }
 
     /// An option of the startup message. RESET goes back to it.
@@ -48,6 +56,10 @@ impl Gate<'_> {
     pub fn start_with_stored(self, settings: &mut Settings, name: &str, value: &str) -> SqlResult<()> {
         self.assign(settings, name, Some(value), false)?;
         settings.keep_for_reset(name);
+        // Only upwards: a role may store the presented version for itself.
+        if name.eq_ignore_ascii_case(PRESENTED_VERSION) && settings.effective().format.version == PgVersion::V18 {
+            settings.force(ENFORCED_VERSION, "18");
+        }
         Ok(())
     }
 
@@ -58,6 +70,7 @@ impl Gate<'_> {
             let changed: &[&str] = match parameter(name).map(|parameter| parameter.name) {
                 Some(ROLE) => &[ROLE, "is_superuser"],
                 Some(SESSION_AUTHORIZATION) => &[SESSION_AUTHORIZATION, ROLE, "is_superuser"],
+                Some(PRESENTED_VERSION) => &[PRESENTED_VERSION, ENFORCED_VERSION],
                 _ => &[name.as_str()],
             };
             saved.extend(changed.iter().map(|name| Saved::of(settings, name)));

@@ -21,7 +21,7 @@ pub use effective::{TcpSettings, isolation};
 pub use gate::{Gate, Saved, check_not_of_pool, check_stored, check_value};
 pub use hba::{AccessFile, FileRule};
 pub(crate) use registry::Context;
-pub use registry::{Kind, PRESENTED_VERSION, Parameter, cluster_value, parameter, parameters};
+pub use registry::{ENFORCED_VERSION, Kind, PRESENTED_VERSION, Parameter, cluster_value, parameter, parameters};
 pub use role_switch::RoleSwitch;
 pub use shortcuts::{Shortcut, Shortcuts};
 pub use store::{Mark, ParameterRow, Settings, known_name, unrecognized};

@@ -11,6 +11,9 @@ use std::{collections::HashMap, sync::OnceLock};
 /// The one parameter of sessions whose default ALTER SYSTEM sets.
 pub const PRESENTED_VERSION: &str = "sharddb.postgresql_version";
 
+/// The least version whose rules about roles and event triggers hold, whatever a session presents.
+pub const ENFORCED_VERSION: &str = "sharddb.enforced_postgresql_version";
+
 /// Who may change a parameter, and when.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Context {

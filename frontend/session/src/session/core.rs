@@ -594,6 +594,7 @@ fn initial_settings(
     settings.force_all(&start.server_settings);
     if let Some(version) = engine.presented_version() {
         settings.force(settings::PRESENTED_VERSION, &version);
+        settings.force(settings::ENFORCED_VERSION, &version);
     }
     settings.force("session_authorization", &start.user);
     if let Some(method) = start.authentication {

@@ -54,11 +54,8 @@ pub(super) fn read(grant: bool, cursor: &mut Cursor<'_>) -> SqlResult<Command> {
             if *option.insert(cursor.take_any(&["option", "true"])) { Ok(()) } else { cursor.expect("false") }
         })?;
     }
-    // As in PostgreSQL 15, who is named behind REVOKE makes no difference.
-    let granted_by = granted_by(cursor)?.filter(|_| grant);
-    if !grant {
-        cursor.take_any(&["cascade", "restrict"]);
-    }
+    let granted_by = granted_by(cursor)?;
+    let cascade = !grant && !cursor.take("restrict") && cursor.take("cascade");
     let roles = privileges.ok_or_else(|| SqlError::unsupported("GRANT ALL of roles"))?;
     let name = |role: NamedPrivilege| match (role.word, role.columns.as_slice()) {
         (Some(name), []) => Ok(name),
@@ -68,7 +65,7 @@ pub(super) fn read(grant: bool, cursor: &mut Cursor<'_>) -> SqlResult<Command> {
         }
     };
     let roles = roles.into_iter().map(name).collect::<SqlResult<_>>()?;
-    let grant = GrantRole { grant, roles, members, options, granted_by };
+    let grant = GrantRole { grant, roles, members, options, granted_by, cascade };
     Ok(super::ddl(Ddl::GrantRole(Box::new(grant))))
 }
 

@@ -27,7 +27,7 @@ pub(crate) struct WatchedDdl {
 impl Session {
     /// Fires `ddl_command_start`. `None` if no event trigger can hear of the statement.
     pub(crate) async fn begin_ddl_events(&mut self, ddl: &Ddl) -> SqlResult<Option<WatchedDdl>> {
-        let is_too_new = matches!(ddl, Ddl::Reindex { .. }) && !self.state.last_environment().presents_18();
+        let is_too_new = matches!(ddl, Ddl::Reindex { .. }) && !self.state.last_environment().enforces_18();
         if is_too_new || !ddl::fires_event_triggers(ddl) {
             return Ok(None);
         }
