@@ -95,7 +95,7 @@ ACTIONS = {
 
 def described(kind: Kind) -> str:
     """The object, under its first name or the new one, and its comment."""
-    first = kind.name.split("(")[0].split()[0]
+    first = kind.name.replace("(", " ").split()[0]
     if kind.catalog in ("pg_cast", "pg_largeobject_metadata"):
         found = "castsource = 'mood'::regtype" if kind.catalog == "pg_cast" else "oid = 7001"
     else:
