@@ -159,12 +159,14 @@ fn storage(column: &ColumnDescriptor, name: &str) -> SqlResult<char> {
 }
 
 fn compression(column: &ColumnDescriptor, name: &str) -> SqlResult<Option<char>> {
+    if name.eq_ignore_ascii_case("default") {
+        return Ok(None);
+    }
     if !is_long(column) {
         let message = format!("column data type {} does not support compression", type_name(column));
         return Err(SqlError::new(SqlState::FeatureNotSupported, message));
     }
     match name.to_lowercase().as_str() {
-        "default" => Ok(None),
         "pglz" => Ok(Some('p')),
         "lz4" => Ok(Some('l')),
         _ => Err(invalid(format!("invalid compression method \"{name}\""))),
@@ -173,7 +175,7 @@ fn compression(column: &ColumnDescriptor, name: &str) -> SqlResult<Option<char>>
 
 /// Whether PostgreSQL may put values of the column elsewhere.
 fn is_long(column: &ColumnDescriptor) -> bool {
-    builtin::type_facts(column.sql_type.oid).is_some_and(|facts| facts.storage != 'p')
+    builtin::user_types::facts_of(column.sql_type).is_some_and(|facts| facts.storage != 'p')
 }
 
 fn type_name(column: &ColumnDescriptor) -> String {

@@ -17,7 +17,7 @@ use crate::{
     code, name, oid,
     roles::acl,
     sharding_hints::ShardingHints,
-    user_types::{collation_of, facts_of},
+    user_types::collation_of,
 };
 
 /// `pg_class` as `pg_description.classoid` names it.
@@ -34,7 +34,7 @@ struct Attribute {
 }
 
 fn add(rows: &mut Rows, relation: Oid, number: u16, attname: &str, sql_type: SqlType, attribute: &Attribute) {
-    let Some(facts) = facts_of(sql_type) else { return };
+    let Some(facts) = functions::builtin::user_types::facts_of(sql_type) else { return };
     rows.add([
         ("attrelid", oid(relation)),
         ("atttypid", oid(sql_type.declared())),

@@ -15,6 +15,7 @@ mod kept_types;
 mod line;
 mod operators;
 mod types;
+pub mod user_types;
 
 pub use added::{AddedClass, BTREE_GIST, added_classes, extension_of_class};
 pub use choose_class::{class_accepts, default_operator_class, operator_between, operator_class_named};
