@@ -139,7 +139,7 @@ fn comparison(
     (class, name): (Option<&str>, &str),
     extensions: Extensions,
 ) -> SqlResult<(Option<String>, Oid)> {
-    let key = sql_type.base().oid;
+    let (key, given) = (sql_type.base().oid, operator_class(method, sql_type, class, extensions)?);
     let operator = builtin::operator_between(name, key).ok_or_else(|| {
         let shown = types::type_names::type_name(sql_type.declared());
         let message = format!("operator does not exist: {shown} {name} {shown}");
@@ -154,7 +154,6 @@ fn comparison(
         return Err(SqlError::new(SqlState::WrongObjectType, message)
             .with_detail("Only commutative operators can be used in exclusion constraints."));
     }
-    let given = operator_class(method, sql_type, class, extensions)?;
     let usual = || builtin::default_operator_class(method, key);
     let found = given.as_deref().map_or_else(usual, |class| builtin::operator_class_named(method, class));
     if matches!(name, "=" | "<>") && found.and_then(builtin::extension_of_class) == Some(builtin::BTREE_GIST) {

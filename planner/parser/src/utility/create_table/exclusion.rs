@@ -118,7 +118,7 @@ fn element_parts<'t>(element: &'t [TokenWithSpan], around: &Cursor<'_>) -> SqlRe
     if operator.is_empty() || operator.chars().any(|c| c.is_alphanumeric() || c.is_whitespace()) {
         return rest.error();
     }
-    Ok((&element[..at], operator.to_owned()))
+    Ok((&element[..at], if operator == "!=" { "<>" } else { operator }.to_owned()))
 }
 
 /// The condition of a partial constraint, which stands in brackets.
