@@ -153,14 +153,14 @@ impl Virtuals {
 
     /// The last value of every sequence that has given one and that the user may read.
     async fn positions(&self) -> SqlResult<HashMap<Oid, i64>> {
-        let mut found = HashMap::new();
+        let (mut found, host) = (HashMap::new(), self.host.upgrade().ok_or_else(|| SqlError::internal("the session has ended"))?);
         for object in self.snapshot.catalog.objects() {
             let Descriptor::Sequence(sequence) = object else { continue };
             let rights = Privileges::SELECT | Privileges::USAGE;
             if Rights::of(&self.snapshot.catalog, &self.eval.user).on(object, rights).is_empty() {
                 continue;
             }
-            let position = self.engine.sequences().position(sequence).await?;
+            let position = host.position(sequence).await?;
             if position.called {
                 found.insert(sequence.oid, position.value);
             }
