@@ -12,7 +12,7 @@ use catalog::{
     rights::{Privileges, Rights, denied, must_own},
 };
 use plan::{
-    CommentObject, CreateView, Ddl, OperatorChange, QualifiedName, ReindexTarget, RelationKind, StatisticsChange,
+    AlterTable, CommentObject, ConstraintDefinition, ConstraintDefinitionKind, CreateView, Ddl, IdentityChange, OperatorChange, QualifiedName, ReindexTarget, RelationKind, StatisticsChange,
 };
 use sql_error::{SqlError, SqlResult};
 use types::Oid;
@@ -55,6 +55,20 @@ fn finds_out_itself(ddl: &Ddl) -> bool {
     )
 }
 
+/// Whether an action makes an index or a sequence in the table's schema.
+fn makes_relation(action: &AlterTable) -> bool {
+    use ConstraintDefinitionKind::{Exclude, PrimaryKey, Unique};
+    let has_index = |it: &ConstraintDefinition| matches!(it.kind, PrimaryKey { .. } | Unique { .. } | Exclude { .. });
+    match action {
+        AlterTable::AddColumn { column, constraints, .. } => {
+            column.serial || column.identity.is_some() || constraints.iter().any(has_index)
+        }
+        AlterTable::AddConstraint(constraint) => has_index(constraint),
+        AlterTable::Identity { change, .. } => matches!(change, IdentityChange::Add { .. }),
+        _ => false,
+    }
+}
+
 impl Draft {
     /// 42501 unless the present user may run the statement.
     pub(crate) fn authorize(&self, ddl: &Ddl) -> SqlResult<()> {
@@ -77,8 +91,12 @@ impl Draft {
             Ddl::Drop { kind, names, .. } => {
                 names.iter().try_for_each(|name| self.check_may_drop_relation(&rights, *kind, name))
             }
-            Ddl::AlterTable { table: name, .. }
-            | Ddl::AlterView { name, .. }
+            Ddl::AlterTable { table, actions, .. } => {
+                self.check_owns_relation(&rights, table)?;
+                let makes_one = actions.iter().any(makes_relation) && self.find_relation(table).is_some();
+                if makes_one { self.check_new(&rights, &table.schema) } else { Ok(()) }
+            }
+            Ddl::AlterView { name, .. }
             | Ddl::AlterSequence { name, .. }
             | Ddl::AlterIndex { name, .. } => self.check_owns_relation(&rights, name),
             Ddl::Refresh { name, .. } | Ddl::Cluster { table: Some(name), .. } => self.check_maintains(&rights, name),
