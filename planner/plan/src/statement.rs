@@ -168,8 +168,8 @@ pub enum Statement {
     Call(Box<RoutineCall>),
     /// LOCK TABLE.
     LockTable {
-        /// Which tables.
-        tables: Vec<Arc<TableDescriptor>>,
+        /// The tables and views that it names.
+        relations: Vec<Oid>,
         /// Without their descendants.
         only: bool,
         mode: proto::ObjectMode,

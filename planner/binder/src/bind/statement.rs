@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use catalog::{Descriptor, TableDescriptor, ViewDescriptor};
+use catalog::{Descriptor, TableDescriptor};
 use parser::{Command, Maintained, RelationName};
 use plan::{Ddl, Explain, ExplainFormat, Field, Statement};
 use resolver::{
@@ -41,7 +41,7 @@ impl Binder<'_> {
             }
             Command::Analyze { tables } => Statement::Analyze(maintained(&self.resolver, tables)?),
             Command::LockTable { tables, only, mode, nowait, privileges } => Statement::LockTable {
-                tables: locked_tables(&self.resolver, tables)?,
+                relations: locked_relations(&self.resolver, tables)?,
                 only: *only,
                 mode: *mode,
                 nowait: *nowait,
@@ -169,27 +169,15 @@ fn is_computed(resolver: &Resolver<'_>, name: &Name) -> bool {
     matches!(resolver.find_relation(name), Some(Relation::Virtual(_)))
 }
 
-/// Tables to lock; a view stands for all that it reads.
-fn locked_tables(resolver: &Resolver<'_>, names: &[RelationName]) -> SqlResult<Vec<Arc<TableDescriptor>>> {
-    let mut tables = Vec::with_capacity(names.len());
-    for name in names {
+fn locked_relations(resolver: &Resolver<'_>, names: &[RelationName]) -> SqlResult<Vec<Oid>> {
+    let relation = |name: &RelationName| {
         let name = resolver.name_of_parts(name.clone(), Span::empty())?;
         match resolver.find_relation(&name) {
-            Some(Relation::Object(Descriptor::View(view))) => tables_below(resolver, view, &mut tables),
-            _ => tables.push(resolver.table(&name, Wanted::Lock)?),
+            Some(Relation::Object(Descriptor::View(view))) => Ok(view.oid),
+            _ => Ok(resolver.table(&name, Wanted::Lock)?.oid),
         }
-    }
-    Ok(tables)
-}
-
-fn tables_below(resolver: &Resolver<'_>, view: &ViewDescriptor, tables: &mut Vec<Arc<TableDescriptor>>) {
-    for oid in &view.depends_on {
-        match resolver.catalog().get(*oid) {
-            Some(Descriptor::Table(table)) if table.materialized.is_none() => tables.push(Arc::clone(table)),
-            Some(Descriptor::View(view)) => tables_below(resolver, view, tables),
-            _ => {}
-        }
-    }
+    };
+    names.iter().map(relation).collect()
 }
 
 /// 42601 for a statement that has no plan.

@@ -382,8 +382,8 @@ impl Session {
             Statement::Execute { name, texts, .. } => self.execute_named(name, texts, eval).await,
             Statement::DeclareCursor(declare) => self.declare(declare, eval, params).await.map(Outcome::Command),
             Statement::Fetch { name, direction, discard } => self.fetch(name, *direction, *discard).await,
-            Statement::LockTable { tables, only, mode, nowait, privileges } => self
-                .lock_tables((tables, *only), (*mode, *nowait), (&eval.user, *privileges))
+            Statement::LockTable { relations, only, mode, nowait, privileges } => self
+                .lock_tables((relations, *only), (*mode, *nowait), (&eval.user, *privileges))
                 .await
                 .map(Outcome::Command),
             Statement::Vacuum { tables, analyze } => self.vacuum(tables, *analyze, eval).await.map(Outcome::Command),

@@ -1,6 +1,6 @@
 //! Locks on whole relations: those that queries and DML take by themselves, and LOCK TABLE.
 
-use std::sync::Arc;
+use std::{collections::HashSet, sync::Arc};
 
 use access::{partitions::with_children, rows::wire_span};
 use catalog::{
@@ -93,18 +93,13 @@ impl Session {
     /// LOCK TABLE, by a user who needs any of `privileges` on each table.
     pub(crate) async fn lock_tables(
         &mut self,
-        (named, only): (&[Arc<TableDescriptor>], bool),
+        (relations, only): (&[Oid], bool),
         (mode, nowait): (ObjectMode, bool),
         (user, privileges): (&str, Privileges),
     ) -> SqlResult<CommandTag> {
         let snapshot = self.state.snapshot().await?;
-        let rights = Rights::of(&snapshot.catalog, user);
-        if let Some(table) =
-            named.iter().find(|table| rights.on(&Descriptor::Table(Arc::clone(table)), privileges).is_empty())
-        {
-            return Err(denied("table", &table.name));
-        }
-        let tables = if only { named.to_vec() } else { with_children(named, &snapshot.catalog) };
+        let named = tables_to_lock(&Rights::of(&snapshot.catalog, user), relations, privileges)?;
+        let tables = if only { named } else { with_children(&named, &snapshot.catalog) };
         for (gid, change) in prepared_transactions::catalog_changes(self.state.engine.client()).await? {
             if let Some(table) = tables.iter().find(|table| change.has_written(table.oid)) {
                 return Err(prepared_transactions::not_available(&table.name, &gid));
@@ -159,4 +154,26 @@ impl SessionState {
             }
         }
     }
+}
+
+/// The tables of LOCK TABLE, if a user may lock them. A view stands for all that it reads, which is locked with its owner's rights.
+fn tables_to_lock(user: &Rights<'_>, relations: &[Oid], privileges: Privileges) -> SqlResult<Vec<Arc<TableDescriptor>>> {
+    let (catalog, mut tables, mut seen) = (user.catalog(), Vec::new(), HashSet::new());
+    let mut open = Vec::from_iter(relations.iter().rev().map(|oid| (*oid, user.role())));
+    while let Some((oid, role)) = open.pop() {
+        let Some(object) = catalog.get(oid).filter(|_| seen.insert((oid, role))) else { continue };
+        let is_refused = Rights::of_role(catalog, role).on(object, privileges).is_empty();
+        match object {
+            Descriptor::Table(table) if table.materialized.is_some() => {}
+            Descriptor::Table(table) if is_refused => return Err(denied("table", &table.name)),
+            Descriptor::Table(table) => tables.push(Arc::clone(table)),
+            Descriptor::View(view) if is_refused => return Err(denied("view", &view.name)),
+            Descriptor::View(view) => {
+                let reader = if view.security_invoker == Some(true) { user.role() } else { view.owner };
+                open.extend(view.depends_on.iter().rev().map(|below| (*below, reader)));
+            }
+            _ => {}
+        }
+    }
+    Ok(tables)
 }
