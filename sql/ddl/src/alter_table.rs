@@ -109,7 +109,10 @@ impl Changes<'_> {
             AlterTable::DropColumn { name, if_exists, cascade } => {
                 self.drop_column(table, name, *if_exists, *cascade).await
             }
-            AlterTable::RenameColumn { name, new_name } => self.draft.rename_column(table, name, new_name),
+            AlterTable::RenameColumn { name, new_name } => {
+                self.keep_not_null_names(table);
+                self.draft.rename_column(table, name, new_name)
+            }
             AlterTable::RenameConstraint { name, new_name } => self.draft.rename_constraint(table, name, new_name),
             AlterTable::AddConstraint(definition) => self.add_constraint(table, definition).await,
             AlterTable::DropConstraint { name, if_exists, cascade } => {
@@ -321,6 +324,13 @@ impl Changes<'_> {
             };
             if table.constraints.iter().any(is_key) {
                 let message = format!("column \"{name}\" is in a primary key");
+                return Err(SqlError::new(SqlState::InvalidTableDefinition, message));
+            }
+            let identifies = |index: &&catalog::IndexDescriptor| {
+                table.tuning.replica_identity == catalog::tuning::ReplicaIdentity::Index(index.oid)
+            };
+            if table.indexes.iter().filter(identifies).flat_map(|index| &index.columns).any(|key| key.column == id) {
+                let message = format!("column \"{name}\" is in index used as replica identity");
                 return Err(SqlError::new(SqlState::InvalidTableDefinition, message));
             }
             if table.columns[at].identity.is_some() {
