@@ -386,6 +386,8 @@ pub struct CreateTable {
     pub indexes: Vec<CreateIndex>,
     /// Extended statistics, copied by LIKE.
     pub statistics: Vec<StatisticsChange>,
+    /// Comments that LIKE has copied.
+    pub comments: Vec<(TablePart, String)>,
     /// WITH (shards = …) and the like.
     pub sharding: ShardingOptions,
     /// WITH (replicas_in = …, leader_in = …).
@@ -421,7 +423,20 @@ impl ColumnDefinition {
     }
 }
 
+/// A position in one of the lists of a [`CreateTable`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TablePart {
+    /// A constraint stands for its index, if it has one.
+    Constraint(usize),
+    Index(usize),
+    Statistics(usize),
+}
+
 impl CreateTable {
+    pub fn comment_on(&self, part: TablePart) -> Option<&str> {
+        self.comments.iter().find(|(known, _)| *known == part).map(|(_, text)| text.as_str())
+    }
+
     /// A table of these columns and nothing else.
     pub fn of_columns(name: QualifiedName, columns: Vec<ColumnDefinition>) -> Self {
         Self {
@@ -431,6 +446,7 @@ impl CreateTable {
             constraints: Vec::new(),
             indexes: Vec::new(),
             statistics: Vec::new(),
+            comments: Vec::new(),
             sharding: ShardingOptions::default(),
             placement: catalog::Placement::default(),
             replication_factor: 0,

@@ -10,13 +10,13 @@ use types::Oid;
 use crate::{Changes, errors, extensions::EXTENSIONS, large_objects::LARGE_OBJECTS, lookup::Found};
 
 /// Catalogs as comments name them.
-const CLASSES: Oid = Oid(1259);
-const CONSTRAINTS: Oid = Oid(2606);
+pub(crate) const CLASSES: Oid = Oid(1259);
+pub(crate) const CONSTRAINTS: Oid = Oid(2606);
 const TYPES: Oid = Oid(1247);
 const SCHEMAS: Oid = Oid(2615);
 const DATABASES: Oid = Oid(1262);
 const ROLES: Oid = Oid(1260);
-const STATISTICS: Oid = Oid(3381);
+pub(crate) const STATISTICS: Oid = Oid(3381);
 const POLICIES: Oid = Oid(3256);
 const SEARCH_CONFIGURATIONS: Oid = Oid(3602);
 const SEARCH_DICTIONARIES: Oid = Oid(3600);

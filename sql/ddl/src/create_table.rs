@@ -3,7 +3,7 @@
 use std::{collections::HashSet, sync::Arc};
 
 use catalog::{ColumnDescriptor, ColumnId, RelationAccess, SequenceDescriptor, TableDescriptor, rights::DefaultScope};
-use plan::{ColumnDefinition, CreateTable, SequenceOptions};
+use plan::{ColumnDefinition, CreateTable, SequenceOptions, StatisticsChange, TablePart};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Oid,
@@ -11,7 +11,7 @@ use types::{
 };
 
 use super::Draft;
-use crate::Changes;
+use crate::{Changes, comments::{CLASSES, CONSTRAINTS, STATISTICS}};
 
 /// PostgreSQL's bound on columns.
 const COLUMNS_MAX: usize = 1600;
@@ -41,10 +41,7 @@ impl Changes<'_> {
         }
         self.draft.check_generated(&table)?;
         self.set_family(&mut table, definition, &parents).await?;
-        let keys_first = |constraint: &&plan::ConstraintDefinition| is_primary_key(constraint);
-        for constraint in definition.constraints.iter().filter(keys_first) {
-            self.add_constraint_to(&mut table, constraint, true).await?;
-        }
+        let mut comments = self.add_first_constraints(&mut table, definition, true).await?;
         let partitioned = parents.first().filter(|_| definition.family.bound.is_some());
         if let Some(parent) = partitioned {
             self.mirror_primary_key(&mut table, parent, true).await?;
@@ -52,9 +49,7 @@ impl Changes<'_> {
         self.set_sharding(&definition.sharding, &mut table).await?;
         self.set_default_placement(&mut table);
         self.add_parents_checks(&mut table, &parents).await?;
-        for constraint in definition.constraints.iter().filter(|constraint| !is_primary_key(constraint)) {
-            self.add_constraint_to(&mut table, constraint, true).await?;
-        }
+        comments.extend(self.add_first_constraints(&mut table, definition, false).await?);
         if let Some(parent) = partitioned {
             self.mirror_indexes(&mut table, parent, true).await?;
             self.mirror_foreign_keys(&mut table, parent, true).await?;
@@ -68,13 +63,42 @@ impl Changes<'_> {
         }
         let table = self.draft.table(oid)?;
         self.split(&table).await?;
-        for index in &definition.indexes {
+        for (at, index) in definition.indexes.iter().enumerate() {
             self.create_index(index).await?;
+            let made = self.draft.table(oid)?.indexes.last().map(|index| (CLASSES, index.oid));
+            comments.extend(made.zip(definition.comment_on(TablePart::Index(at))));
         }
-        for statistics in &definition.statistics {
+        for (at, statistics) in definition.statistics.iter().enumerate() {
             self.statistics(statistics).await?;
+            if let (StatisticsChange::Create { name, .. }, Some(text)) = (statistics, definition.comment_on(TablePart::Statistics(at))) {
+                comments.push(((STATISTICS, self.draft.find_statistics(name)?.oid), text));
+            }
+        }
+        for ((class, object), text) in comments {
+            self.put_comment(class, object, 0, Some(text)).await?;
         }
         Ok(Some(self.draft.table(oid)?))
+    }
+
+    /// Adds the primary key, or all other constraints. Answers the comments for what it has made, by catalog and OID.
+    async fn add_first_constraints<'d>(
+        &mut self,
+        table: &mut TableDescriptor,
+        definition: &'d CreateTable,
+        primary: bool,
+    ) -> SqlResult<Vec<((Oid, Oid), &'d str)>> {
+        let mut comments = Vec::new();
+        for (at, constraint) in definition.constraints.iter().enumerate() {
+            if is_primary_key(constraint) != primary {
+                continue;
+            }
+            let before = table.constraints.len();
+            self.add_constraint_to(table, constraint, true).await?;
+            let made = table.constraints.get(before);
+            let made = made.map(|made| table.index_of(made).map_or((CONSTRAINTS, made.oid), |index| (CLASSES, index.oid)));
+            comments.extend(made.zip(definition.comment_on(TablePart::Constraint(at))));
+        }
+        Ok(comments)
     }
 
     /// PARTITION BY and PARTITION OF.

@@ -1,14 +1,14 @@
 //! CREATE TABLE (LIKE …): definitions made from another table.
 
 use catalog::{
-    ConstraintKind, Deferrable, Descriptor, IndexDescriptor, SequenceDescriptor, TableDescriptor, rights::Privileges,
+    ConstraintKind, Deferrable, Descriptor, IndexDescriptor, SequenceDescriptor, TableDescriptor, TypeKind, not_null::NotNull, rights::{Privileges, Rights},
     tuning::ColumnTuning,
 };
 use functions::builtin;
 use parser::{Copied, LikeTable};
 use plan::{
     ColumnDefinition, ConstraintDefinition, ConstraintDefinitionKind, CreateIndex, CreateTable, IndexKey, IndexedValue,
-    QualifiedName, SequenceOptions, StatisticsChange,
+    QualifiedName, SequenceOptions, StatisticsChange, TablePart,
 };
 use resolver::{
     Resolver,
@@ -22,6 +22,9 @@ use crate::bind::Binder;
 
 /// Characters of a name, when it is made.
 const NAME_MAX: usize = 63;
+
+/// The OIDs of what some parts are copies of.
+type Originals = Vec<(TablePart, types::Oid)>;
 
 impl Binder<'_> {
     /// Puts copies where the definitions say LIKE.
@@ -40,15 +43,29 @@ impl Binder<'_> {
                 table.columns.splice(at..at, columns);
                 continue;
             }
+            if let Some(Relation::Object(object @ Descriptor::Type(found))) = self.resolver.find_relation(&name)
+                && let TypeKind::Composite { attributes, .. } = &found.kind
+            {
+                Rights::of(self.resolver.catalog(), &self.resolver.eval_context().user).check(object, Privileges::USAGE)?;
+                moved += attributes.len();
+                table.columns.splice(at..at, attributes.iter().map(|it| plain_column(&it.name, it.sql_type)));
+                continue;
+            }
             let source = self.resolver.table(&name, Wanted::Definition)?;
             self.relations.push(source.oid);
             self.using(source.oid, Privileges::SELECT);
             let columns = copied_columns(&self.resolver, &source, like.copied)?;
             moved += columns.len();
             table.columns.splice(at..at, columns);
-            copy_keys(&source, like.copied, table)?;
+            let mut originals = copy_keys(&source, like.copied, table);
             if like.copied.statistics {
-                copy_statistics(&self.resolver, &source, table);
+                originals.extend(copy_statistics(&self.resolver, &source, table));
+            }
+            let catalog = self.resolver.catalog();
+            for (part, original) in originals.into_iter().filter(|_| like.copied.comments) {
+                if let Some(Descriptor::Comment(comment)) = catalog.comments_on(original).find_map(|oid| catalog.get(oid)) {
+                    table.comments.push((part, comment.text.clone()));
+                }
             }
         }
         for (at, column) in table.columns.iter().enumerate() {
@@ -67,6 +84,7 @@ fn copied_columns(
     copied: Copied,
 ) -> SqlResult<Vec<ColumnDefinition>> {
     let mut columns = Vec::with_capacity(source.columns.len());
+    let names = Vec::from_iter(NotNull::all(resolver.catalog(), source).filter(|_| resolver.eval_context().presents_18()));
     for column in &source.columns {
         let identity = match &column.identity {
             Some(identity) if copied.identity => {
@@ -85,14 +103,20 @@ fn copied_columns(
             identity,
             generated: column.generated.clone().filter(|_| copied.generated),
             comment: column.comment.clone().filter(|_| copied.comments),
-            tuning: column.tuning.inherited(),
+            tuning: ColumnTuning {
+                storage: column.tuning.storage.filter(|_| copied.storage),
+                compression: column.tuning.compression.filter(|_| copied.compression),
+                not_null_name: names.iter().find(|found| found.column.id == column.id).map(|found| found.name.clone()),
+                ..column.tuning.inherited()
+            },
         });
     }
     Ok(columns)
 }
 
 /// Copies extended statistics under new names.
-fn copy_statistics(resolver: &Resolver<'_>, source: &TableDescriptor, table: &mut CreateTable) {
+fn copy_statistics(resolver: &Resolver<'_>, source: &TableDescriptor, table: &mut CreateTable) -> Originals {
+    let mut originals = Vec::new();
     for object in resolver.catalog().objects() {
         let Descriptor::Statistics(found) = object else { continue };
         if found.table != source.oid {
@@ -102,6 +126,7 @@ fn copy_statistics(resolver: &Resolver<'_>, source: &TableDescriptor, table: &mu
         let parts = columns.iter().map(String::as_str).chain(found.expressions.iter().map(|_| "expr"));
         let parts = parts.collect::<Vec<_>>().join("_");
         let name = format!("{}_{parts}_stat", table.name.name);
+        originals.push((TablePart::Statistics(table.statistics.len()), found.oid));
         table.statistics.push(StatisticsChange::Create {
             name: QualifiedName { schema: table.name.schema.clone(), name: name.chars().take(NAME_MAX).collect() },
             if_not_exists: false,
@@ -111,6 +136,7 @@ fn copy_statistics(resolver: &Resolver<'_>, source: &TableDescriptor, table: &mu
             table: table.name.clone(),
         });
     }
+    originals
 }
 
 /// The sequence that a column owns.
@@ -149,7 +175,8 @@ fn options_of(sequence: &SequenceDescriptor) -> SequenceOptions {
 }
 
 /// Copies CHECK constraints under their names, and keys and indexes under new ones.
-fn copy_keys(source: &TableDescriptor, copied: Copied, table: &mut CreateTable) -> SqlResult<()> {
+fn copy_keys(source: &TableDescriptor, copied: Copied, table: &mut CreateTable) -> Originals {
+    let mut originals = Vec::new();
     for constraint in &source.constraints {
         let include = source.index_of(constraint).map(|index| names(source, &index.include)).unwrap_or_default();
         let kind = match &constraint.kind {
@@ -177,6 +204,8 @@ fn copy_keys(source: &TableDescriptor, copied: Copied, table: &mut CreateTable) 
             _ => continue,
         };
         let name = matches!(kind, ConstraintDefinitionKind::Check { .. }).then(|| constraint.name.clone());
+        let original = source.index_of(constraint).map_or(constraint.oid, |index| index.oid);
+        originals.push((TablePart::Constraint(table.constraints.len()), original));
         table.constraints.push(ConstraintDefinition {
             name,
             kind,
@@ -189,10 +218,11 @@ fn copy_keys(source: &TableDescriptor, copied: Copied, table: &mut CreateTable) 
     if copied.indexes {
         let plain = |index: &&IndexDescriptor| index.constraint.is_none() && !index.columns.is_empty();
         for index in source.indexes.iter().filter(plain) {
+            originals.push((TablePart::Index(table.indexes.len()), index.oid));
             table.indexes.push(copied_index(source, index, table));
         }
     }
-    Ok(())
+    originals
 }
 
 fn copied_index(source: &TableDescriptor, index: &IndexDescriptor, table: &CreateTable) -> CreateIndex {

@@ -53,6 +53,7 @@ impl Binder<'_> {
             constraints: Vec::new(),
             indexes: Vec::new(),
             statistics: Vec::new(),
+            comments: Vec::new(),
             sharding: options.sharding,
             placement: options.placement,
             replication_factor: options.replication_factor,

@@ -25,6 +25,8 @@ pub struct Copied {
     pub identity: bool,
     pub indexes: bool,
     pub statistics: bool,
+    pub storage: bool,
+    pub compression: bool,
 }
 
 /// Reads a LIKE behind so many columns.
@@ -48,6 +50,8 @@ pub(super) fn read(mut cursor: Cursor<'_>, at: usize) -> SqlResult<LikeTable> {
                     identity: include,
                     indexes: include,
                     statistics: include,
+                    storage: include,
+                    compression: include,
                 };
             }
             "comments" => copied.comments = include,
@@ -57,8 +61,8 @@ pub(super) fn read(mut cursor: Cursor<'_>, at: usize) -> SqlResult<LikeTable> {
             "identity" => copied.identity = include,
             "indexes" => copied.indexes = include,
             "statistics" => copied.statistics = include,
-            // Tables have none of these.
-            "storage" | "compression" => {}
+            "storage" => copied.storage = include,
+            "compression" => copied.compression = include,
             _ => return Err(refused(format!("syntax error at or near \"{what}\""))),
         }
     }
