@@ -227,6 +227,8 @@ pub enum DatabaseChange {
 /// What becomes of extended statistics.
 #[derive(Clone, Debug)]
 pub enum StatisticsChange {
+    /// SET SCHEMA.
+    SetSchema { name: QualifiedName, schema: String },
     /// CREATE.
     Create {
         /// Its name.
@@ -296,6 +298,8 @@ pub enum CommentObject {
     Role(String),
     /// Extended statistics.
     Statistics(QualifiedName),
+    /// An operator, an operator class or family, a collation or a cast.
+    Operator { kind: crate::OperatorKind, schema: Oid, oid: Oid },
 }
 
 /// CREATE VIEW, and the query of a materialized view.

@@ -111,6 +111,8 @@ pub enum OperatorKind {
     Family,
     /// A collation.
     Collation,
+    /// A cast, which has neither a name nor an owner.
+    Cast,
 }
 
 /// What operators, their classes and families can be given.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use catalog::{TableDescriptor, rights::Privileges};
 use copy::CopyOptions;
-use types::SqlType;
+use types::{Oid, SqlType};
 
 use crate::{Ddl, DeclareCursor, Delete, FetchDirection, Insert, Merge, Query, Rewritten, RoutineCall, Update};
 

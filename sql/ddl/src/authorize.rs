@@ -203,7 +203,7 @@ impl Draft {
                 self.check_owns_relation(rights, table)?;
                 return self.check_new(rights, &name.schema);
             }
-            StatisticsChange::SetTarget { name, .. } | StatisticsChange::Rename { name, .. } => {
+            StatisticsChange::SetSchema { name, .. } | StatisticsChange::SetTarget { name, .. } | StatisticsChange::Rename { name, .. } => {
                 std::slice::from_ref(name)
             }
             StatisticsChange::Drop { names, .. } => names.as_slice(),
@@ -225,6 +225,11 @@ impl Draft {
             }
             // It is looked for, and its owner with it, where its comment is set.
             CommentObject::LargeObject(_) | CommentObject::Extension(_) | CommentObject::Search(..) => Ok(()),
+            CommentObject::Operator { kind: plan::OperatorKind::Cast, schema, oid } => {
+                let mut casts = self.schema_with(*schema)?.casts.iter().filter(|cast| cast.oid == *oid);
+                casts.try_for_each(|cast| self.check_cast(rights, cast))
+            }
+            CommentObject::Operator { kind, schema, oid } => self.check_owns(*kind, *schema, *oid),
             CommentObject::Schema(name) => self.check_owns_schema(rights, name),
             CommentObject::Database(name) => self.check_owns_database(rights, name),
             CommentObject::Role(name) if self.manages(self.role_oid(name)?) => Ok(()),

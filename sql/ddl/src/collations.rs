@@ -74,6 +74,7 @@ impl Changes<'_> {
     }
 
     pub(crate) fn drop_collation(&mut self, schema: Oid, collation: Oid) -> SqlResult<()> {
+        self.remove_comments(collation);
         self.change_schema(schema, |schema| schema.collations.retain(|known| known.oid != collation))
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use catalog::{CommentDescriptor, Descriptor, TableDescriptor};
-use plan::{CommentObject, SearchKind};
+use plan::{CommentObject, OperatorKind, SearchKind};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::Oid;
 
@@ -31,6 +31,16 @@ fn class_of_search(kind: SearchKind) -> Oid {
         SearchKind::Dictionary => SEARCH_DICTIONARIES,
         SearchKind::Configuration => SEARCH_CONFIGURATIONS,
     }
+}
+
+fn class_of_operator(kind: OperatorKind) -> Oid {
+    Oid(match kind {
+        OperatorKind::Operator => 2617,
+        OperatorKind::Class => 2616,
+        OperatorKind::Family => 2753,
+        OperatorKind::Collation => 3456,
+        OperatorKind::Cast => 2605,
+    })
 }
 
 impl Changes<'_> {
@@ -88,6 +98,7 @@ impl Changes<'_> {
             CommentObject::Search(kind, name) => {
                 (class_of_search(*kind), self.draft.owned_search_object(*kind, name)?.1, 0)
             }
+            CommentObject::Operator { kind, oid, .. } => (class_of_operator(*kind), *oid, 0),
             CommentObject::Extension(name) => (EXTENSIONS, self.draft.commented_extension(name)?, 0),
             CommentObject::Schema(name) => (SCHEMAS, self.draft.schema(name)?.oid, 0),
             CommentObject::Role(name) => (ROLES, self.draft.role_oid(name)?, 0),

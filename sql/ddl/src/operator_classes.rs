@@ -90,10 +90,12 @@ impl Changes<'_> {
     }
 
     pub(crate) fn drop_operator_class(&mut self, schema: Oid, class: Oid) -> SqlResult<()> {
+        self.remove_comments(class);
         self.change_schema(schema, |schema| schema.operator_classes.retain(|known| known.oid != class))
     }
 
     pub(crate) fn drop_operator_family(&mut self, schema: Oid, family: Oid) -> SqlResult<()> {
+        self.remove_comments(family);
         self.change_schema(schema, |schema| schema.operator_families.retain(|known| known.oid != family))
     }
 
@@ -172,14 +174,14 @@ impl Draft {
         Err(SqlError::new(SqlState::DuplicateObject, message).with_detail(detail))
     }
 
-    fn schema_with(&self, schema: Oid) -> SqlResult<&SchemaDescriptor> {
+    pub(crate) fn schema_with(&self, schema: Oid) -> SqlResult<&SchemaDescriptor> {
         match self.catalog.get(schema) {
             Some(Descriptor::Schema(schema)) => Ok(schema),
             _ => Err(SqlError::internal("the schema of an operator is missing")),
         }
     }
 
-    fn check_owns(&self, kind: OperatorKind, schema: Oid, oid: Oid) -> SqlResult<()> {
+    pub(crate) fn check_owns(&self, kind: OperatorKind, schema: Oid, oid: Oid) -> SqlResult<()> {
         let Some((name, owner)) = named(self.schema_with(schema)?, kind, oid) else { return Ok(()) };
         if self.rights().has_role(owner) {
             return Ok(());
@@ -242,6 +244,7 @@ fn word(kind: OperatorKind) -> &'static str {
         OperatorKind::Class => "operator class",
         OperatorKind::Family => "operator family",
         OperatorKind::Collation => "collation",
+        OperatorKind::Cast => "cast",
     }
 }
 
@@ -262,6 +265,7 @@ fn named(schema: &SchemaDescriptor, kind: OperatorKind, oid: Oid) -> Option<(Str
         OperatorKind::Collation => {
             schema.collations.iter().find(|known| known.oid == oid).map(|known| (known.name.clone(), known.owner))
         }
+        OperatorKind::Cast => None,
         OperatorKind::Family => schema
             .operator_families
             .iter()
@@ -281,6 +285,7 @@ fn give(schema: &mut SchemaDescriptor, kind: OperatorKind, oid: Oid, owner: Oid)
         OperatorKind::Collation => {
             schema.collations.iter_mut().filter(|known| known.oid == oid).for_each(|known| known.owner = owner);
         }
+        OperatorKind::Cast => {}
         OperatorKind::Family => {
             schema.operator_families.iter_mut().filter(|known| known.oid == oid).for_each(|known| known.owner = owner);
         }

@@ -85,10 +85,12 @@ impl Changes<'_> {
     }
 
     pub(crate) fn drop_operator(&mut self, schema: Oid, operator: Oid) -> SqlResult<()> {
+        self.remove_comments(operator);
         self.change_schema(schema, |schema| schema.operators.retain(|known| known.oid != operator))
     }
 
     pub(crate) fn drop_cast(&mut self, schema: Oid, cast: Oid) -> SqlResult<()> {
+        self.remove_comments(cast);
         self.change_schema(schema, |schema| schema.casts.retain(|known| known.oid != cast))
     }
 }

@@ -29,6 +29,13 @@ impl Changes<'_> {
                 let renamed = StatisticsDescriptor { name: new_name.clone(), ..StatisticsDescriptor::clone(&found) };
                 self.put(Descriptor::Statistics(Arc::new(renamed)))
             }
+            StatisticsChange::SetSchema { name, schema } => {
+                let (found, schema) = (self.draft.find_statistics(name)?, self.draft.destination(schema, &name.name)?.oid);
+                if schema != found.schema && self.draft.statistics_named(schema, &found.name).is_some() {
+                    return Err(taken(&found.name));
+                }
+                self.put(Descriptor::Statistics(Arc::new(StatisticsDescriptor { schema, ..StatisticsDescriptor::clone(&found) })))
+            }
             StatisticsChange::Drop { names, if_exists } => {
                 for name in names {
                     if let Some(found) = self.statistics_or_notice(name, *if_exists)? {

@@ -53,7 +53,7 @@ pub fn tag(ddl: &Ddl) -> &'static str {
         Ddl::Statistics(change) => match &**change {
             StatisticsChange::Create { .. } => "CREATE STATISTICS",
             StatisticsChange::Drop { .. } => "DROP STATISTICS",
-            StatisticsChange::SetTarget { .. } | StatisticsChange::Rename { .. } => "ALTER STATISTICS",
+            StatisticsChange::SetSchema { .. } | StatisticsChange::SetTarget { .. } | StatisticsChange::Rename { .. } => "ALTER STATISTICS",
         },
         Ddl::Comment { .. } => "COMMENT",
         Ddl::CreateDatabase { .. } => "CREATE DATABASE",
@@ -166,6 +166,7 @@ fn routine_tag(ddl: &Ddl) -> &'static str {
             OperatorChange::Place { kind: OperatorKind::Class, .. } => "ALTER OPERATOR CLASS",
             OperatorChange::Place { kind: OperatorKind::Collation, .. } => "ALTER COLLATION",
             OperatorChange::Place { kind: OperatorKind::Family, .. } => "ALTER OPERATOR FAMILY",
+            OperatorChange::Place { kind: OperatorKind::Cast, .. } => "ALTER CAST",
             OperatorChange::Drop { casts: true, .. } => "DROP CAST",
             OperatorChange::Drop { casts: false, .. } => "DROP OPERATOR",
         },

@@ -253,11 +253,17 @@ pub(crate) fn fill_triggers(source: &Source<'_>, rows: &mut Rows) {
     }
 }
 
-/// Comments on routines and triggers: `pg_proc`, `pg_trigger`.
+/// Comments on routines, triggers and rules: `pg_proc`, `pg_trigger`, `pg_rewrite`.
 pub(crate) fn fill_comments(source: &Source<'_>, rows: &mut Rows) {
     let of_routines = routines(source).map(|routine| (routine.oid, Oid(1255), &routine.comment));
     let of_triggers = triggers(source).map(|found| (found.trigger.oid, Oid(2620), &found.trigger.comment));
-    for (object, class, comment) in of_routines.chain(of_triggers) {
+    let rules = source.objects().flat_map(|object| match object {
+        Descriptor::Table(table) => &table.rules[..],
+        Descriptor::View(view) => &view.rules[..],
+        _ => &[],
+    });
+    let of_rules = rules.map(|rule| (rule.oid, Oid(2618), &rule.comment));
+    for (object, class, comment) in of_routines.chain(of_triggers).chain(of_rules) {
         if let Some(comment) = comment {
             rows.add([
                 ("objoid", oid(object)),

@@ -2,7 +2,7 @@
 
 use sql_error::{SqlError, SqlResult};
 
-use super::{Command, RelationName};
+use super::{Command, RawOperatorObject, RelationName};
 use crate::cursor::Cursor;
 
 /// COMMENT as written.
@@ -26,7 +26,9 @@ pub enum RawObject {
     LargeObject(u32),
     /// POLICY … ON a table.
     Policy { name: String, table: RelationName },
-    /// What has a name of its own: SCHEMA, DATABASE, ROLE, EXTENSION, COLLATION, STATISTICS …
+    /// An operator, an operator class or family, a collation or a cast.
+    Operator(RawOperatorObject),
+    /// What has a name of its own: SCHEMA, DATABASE, ROLE, EXTENSION, STATISTICS …
     Named { kind: &'static str, name: RelationName },
 }
 
@@ -41,11 +43,11 @@ const RELATIONS: [(&[&str], &str); 6] = [
 ];
 
 /// Kinds of objects that can have a comment in PostgreSQL and have none here.
-const OTHERS: [&str; 10] =
-    ["aggregate", "cast", "function", "operator", "procedure", "routine", "rule", "text", "transform", "trigger"];
+const OTHERS: [&str; 8] =
+    ["aggregate", "function", "procedure", "routine", "rule", "text", "transform", "trigger"];
 
 /// Kinds with a name of their own.
-const NAMED: [(&[&str], &str); 17] = [
+const NAMED: [(&[&str], &str); 16] = [
     (&["text", "search", "dictionary"], "text search dictionary"),
     (&["text", "search", "configuration"], "text search configuration"),
     (&["type"], "type"),
@@ -54,7 +56,6 @@ const NAMED: [(&[&str], &str); 17] = [
     (&["database"], "database"),
     (&["role"], "role"),
     (&["extension"], "extension"),
-    (&["collation"], "collation"),
     (&["statistics"], "statistics"),
     (&["tablespace"], "tablespace"),
     (&["language"], "language"),
@@ -95,6 +96,9 @@ fn object(cursor: &mut Cursor<'_>) -> SqlResult<RawObject> {
         let name = cursor.name()?;
         cursor.expect("on")?;
         return Ok(RawObject::Policy { name, table: cursor.qualified_name()? });
+    }
+    if let Some(object) = super::operator_classes::object(cursor)? {
+        return Ok(RawObject::Operator(object));
     }
     for (words, kind) in NAMED {
         if cursor.take_all(words) {

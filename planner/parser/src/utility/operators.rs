@@ -196,7 +196,7 @@ pub(super) fn operator(cursor: &mut Cursor<'_>) -> SqlResult<RawOperator> {
 }
 
 /// `(source AS target)`
-fn types(cursor: &mut Cursor<'_>) -> SqlResult<(ast::DataType, ast::DataType)> {
+pub(super) fn types(cursor: &mut Cursor<'_>) -> SqlResult<(ast::DataType, ast::DataType)> {
     cursor.expect_token(&Token::LParen)?;
     let inside = cursor.inside_brackets()?;
     let is_as = |token: &TokenWithSpan| matches!(&token.token, Token::Word(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case("as"));

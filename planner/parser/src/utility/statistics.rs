@@ -24,6 +24,7 @@ pub enum RawStatistics {
         if_exists: bool,
         target: i64,
     },
+    SetSchema { name: RelationName, schema: String },
     Rename {
         name: RelationName,
         new_name: String,
@@ -58,8 +59,10 @@ pub(super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<Command>> {
             }
         } else if cursor.take_all(&["rename", "to"]) {
             RawStatistics::Rename { name, new_name: cursor.name()? }
+        } else if cursor.take_all(&["set", "schema"]) {
+            RawStatistics::SetSchema { name, schema: cursor.name()? }
         } else {
-            return Err(SqlError::unsupported("this form of ALTER STATISTICS"));
+            return cursor.error();
         }
     } else {
         return Ok(None);

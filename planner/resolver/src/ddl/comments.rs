@@ -26,6 +26,10 @@ impl Resolver<'_> {
             RawObject::Constraint { name, relation, .. } => {
                 CommentObject::Constraint(existing(relation)?, name.clone())
             }
+            RawObject::Operator(object) => {
+                let (kind, (schema, oid)) = self.operator_object(object)?;
+                CommentObject::Operator { kind, schema, oid }
+            }
             RawObject::LargeObject(object) => CommentObject::LargeObject(*object),
             RawObject::Policy { name, table } => CommentObject::Policy(existing(table)?, name.clone()),
             RawObject::Named { kind, name } => {
@@ -40,9 +44,6 @@ impl Resolver<'_> {
                     "statistics" => CommentObject::Statistics(self.statistics_name(name)?),
                     "type" | "domain" => {
                         CommentObject::Type { domain: *kind == "domain", name: self.existing_type_parts(name)? }
-                    }
-                    "collation" => {
-                        return Err(self.catalog().check_collation(&only()).err().unwrap_or_else(|| unsupported(kind)));
                     }
                     kind if crate::ddl::missing::is_builtin(kind, &only()) || kind == "conversion" => {
                         return Err(unsupported(kind));

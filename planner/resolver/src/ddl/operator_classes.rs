@@ -159,12 +159,16 @@ impl Resolver<'_> {
     }
 
     /// The schema and OID of what ALTER names.
-    fn operator_object(&self, object: &RawOperatorObject) -> SqlResult<(OperatorKind, (Oid, Oid))> {
+    pub(crate) fn operator_object(&self, object: &RawOperatorObject) -> SqlResult<(OperatorKind, (Oid, Oid))> {
         let (kind, word, name, method) = match object {
             RawOperatorObject::Operator(raw) => {
                 let found = self.existing_operator(raw, false)?;
                 let found = found.map_err(|(state, message)| SqlError::new(state, message))?;
                 return Ok((OperatorKind::Operator, found));
+            }
+            RawOperatorObject::Cast(source, target) => {
+                let found = self.existing_cast((source, target), false)?;
+                return Ok((OperatorKind::Cast, found.map_err(|(state, message)| SqlError::new(state, message))?));
             }
             RawOperatorObject::Collation(name) => {
                 if let Some(own) = self.own_collation(name) {

@@ -229,7 +229,7 @@ impl Resolver<'_> {
         Ok(OperatorChange::CreateCast(home, CastDescriptor { oid: Oid::INVALID, source, target, method, context }))
     }
 
-    fn existing_cast(
+    pub(crate) fn existing_cast(
         &self,
         (source, target): (&ast::DataType, &ast::DataType),
         if_exists: bool,

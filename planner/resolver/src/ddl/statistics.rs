@@ -35,6 +35,9 @@ impl Resolver<'_> {
                 if_exists: *if_exists,
                 target: i32::try_from((*target).clamp(-1, 10_000)).unwrap_or(-1),
             },
+            RawStatistics::SetSchema { name, schema } => {
+                StatisticsChange::SetSchema { name: self.statistics_name(name)?, schema: schema.clone() }
+            }
             RawStatistics::Rename { name, new_name } => {
                 StatisticsChange::Rename { name: self.statistics_name(name)?, new_name: new_name.clone() }
             }
