@@ -100,6 +100,23 @@ fn push_all(array: &mut Arc<ArrayValue>, added: &[Datum]) -> SqlResult<()> {
     Ok(())
 }
 
+/// An element of an array; NULL beyond its bounds.
+pub(crate) fn element(whole: &Datum, indexes: &[i32]) -> Datum {
+    match whole {
+        Datum::Array(array) if array.dims.len() == indexes.len() => {
+            position(&array.dims, indexes).map_or(Datum::Null, |at| array.values[at].clone())
+        }
+        _ => Datum::Null,
+    }
+}
+
+fn position(dims: &[(i32, i32)], indexes: &[i32]) -> Option<usize> {
+    dims.iter().zip(indexes).try_fold(0, |place, ((length, lower), index)| {
+        let offset = index.checked_sub(*lower).filter(|offset| (0..*length).contains(offset))?;
+        Some(place * *length as usize + offset as usize)
+    })
+}
+
 /// Sets one element of an array, which grows if it has one dimension and the element is beyond its ends.
 pub(crate) fn set_element(whole: &mut Datum, element: Oid, indexes: &[i32], value: Datum) -> SqlResult<()> {
     let array = match whole {
@@ -116,14 +133,8 @@ pub(crate) fn set_element(whole: &mut Datum, element: Oid, indexes: &[i32], valu
     if let ([(length, lower)], [index]) = (array.dims.as_mut_slice(), indexes) {
         extend(&mut array.values, length, lower, *index)?;
     }
-    let mut place = 0usize;
-    for ((length, lower), index) in array.dims.iter().zip(indexes) {
-        let offset = index.checked_sub(*lower).filter(|offset| (0..*length).contains(offset));
-        let offset = offset.and_then(|offset| usize::try_from(offset).ok());
-        let offset =
-            offset.ok_or_else(|| SqlError::new(SqlState::ArraySubscriptError, "array subscript out of range"))?;
-        place = place * usize::try_from(*length).unwrap_or(0) + offset;
-    }
+    let place = position(&array.dims, indexes);
+    let place = place.ok_or_else(|| SqlError::new(SqlState::ArraySubscriptError, "array subscript out of range"))?;
     array.values[place] = value;
     Ok(())
 }

@@ -8,6 +8,7 @@ mod cursors;
 mod declare;
 mod diagnostics;
 mod loops;
+mod parts;
 mod queries;
 mod quick;
 mod raise;

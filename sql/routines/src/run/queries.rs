@@ -10,7 +10,7 @@ use types::{Datum, Oid};
 
 use crate::{
     DynamicParameters, ErrorContext, Host,
-    assign::Typed,
+    assign::{Typed, converted},
     frame::Columns,
     run::{Run, at_line},
 };
@@ -147,7 +147,7 @@ impl Run {
         let Datum::Record(fields) = row else { return Ok(()) };
         let outputs = target.routine.arguments.iter().enumerate().filter(|(_, argument)| argument.mode.is_output());
         for ((at, argument), (oid, value)) in outputs.zip(fields.iter()) {
-            let Some(plan::Expr::Parameter { index, .. }) = written_argument(target, at) else {
+            let Some((slot, field)) = written_argument(target, at).and_then(variable_of) else {
                 let message = format!(
                     "procedure parameter \"{}\" is an output parameter but corresponding argument is not writable",
                     argument.name
@@ -155,7 +155,13 @@ impl Run {
                 return Err(SqlError::new(SqlState::SyntaxError, message));
             };
             let typed = Typed { value: value.clone(), sql_type: types::SqlType::new(*oid), columns: None };
-            self.frame.assign(*index, typed, &inner.eval)?;
+            match field {
+                Some((place, wanted)) => {
+                    let value = converted(typed.value, typed.sql_type, wanted, &inner.eval)?;
+                    self.frame.assign_field(slot, place, value, &inner.eval)?;
+                }
+                None => self.frame.assign(slot, typed, &inner.eval)?,
+            }
         }
         Ok(())
     }
@@ -249,4 +255,17 @@ fn written_argument(call: &plan::RoutineCall, at: usize) -> Option<&plan::Expr> 
     let arguments = &call.routine.arguments;
     let inputs = arguments[..at].iter().filter(|argument| argument.mode.is_input()).count();
     if arguments[at].mode.is_input() { call.args.get(inputs) } else { call.outputs.get(at - inputs) }
+}
+
+/// The variable that an argument is, or whose field it is, with that field's place and type.
+fn variable_of(argument: &plan::Expr) -> Option<(usize, Option<(usize, types::SqlType)>)> {
+    use plan::Expr::{Call, Constant, Parameter};
+    match argument {
+        Parameter { index, .. } => Some((*index, None)),
+        Call { function, args, sql_type } if std::ptr::eq(*function, functions::record_field()) => {
+            let [Parameter { index, .. }, Constant { value: Datum::Int4(place), .. }] = &args[..] else { return None };
+            Some((*index, Some((*place as usize, *sql_type))))
+        }
+        _ => None,
+    }
 }

@@ -3,14 +3,12 @@
 use std::sync::Arc;
 
 use access::eval::Over;
-use functions::{hstore_assign, json_assign};
-use plpgsql::tree::{Sql, Step, Target};
+use plpgsql::tree::{Sql, Target};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 
 use crate::{
     Host,
-    arrays::set_element,
     assign::{Typed, converted, empty_row, numbered, reshaped},
     frame::{Columns, Kind},
     run::Run,
@@ -73,130 +71,9 @@ impl Run {
             let inner = session.inner().await?;
             return self.frame.assign(slot, typed, &inner.eval);
         }
-        let element = self.element_type(slot, target, fields)?;
-        let value = self.value(session, value, element).await?;
-        self.assign_part(session, slot, target, fields, value).await
-    }
-
-    /// The type of a variable or of a field of it.
-    fn type_of(&self, slot: usize, fields: &[String]) -> SqlResult<SqlType> {
-        match fields {
-            [] => Ok(self.frame.slot(slot).kind.sql_type()),
-            [field] => Ok(self.frame.field(slot, field)?.1),
-            _ => Err(SqlError::unsupported("assignment to a field of a field")),
-        }
-    }
-
-    /// The type of the part of a variable that is assigned to.
-    fn element_type(&self, slot: usize, target: &Target, fields: &[String]) -> SqlResult<SqlType> {
-        let whole = self.type_of(slot, fields)?;
-        let is_slice = |step: &Step| matches!(step, Step::Index { upper: Some(_), .. });
-        if target.steps.is_empty() {
-            return Ok(whole);
-        }
-        if target.steps.iter().any(|step| is_slice(step) || matches!(step, Step::Field(_))) {
-            return Err(SqlError::unsupported("assignment to a slice of an array or a field of an element"));
-        }
-        match whole.oid {
-            Oid::HSTORE => return Ok(SqlType::new(Oid::TEXT)),
-            Oid::JSONB => return Ok(SqlType::new(Oid::JSONB)),
-            _ => {}
-        }
-        whole.oid.element_type().map(|oid| SqlType::with_modifier(oid, whole.modifier)).ok_or_else(|| {
-            let message = "cannot subscript type because it does not support subscripting";
-            SqlError::new(SqlState::DatatypeMismatch, message)
-        })
-    }
-
-    async fn assign_part(
-        &mut self,
-        session: &mut dyn Host,
-        slot: usize,
-        target: &Target,
-        fields: &[String],
-        value: Datum,
-    ) -> SqlResult<()> {
-        let place = match fields {
-            [field] => Some(self.frame.field(slot, field)?.0),
-            _ => None,
-        };
-        let whole = self.type_of(slot, fields)?;
-        let value = match whole.oid {
-            _ if target.steps.is_empty() => value,
-            Oid::HSTORE | Oid::JSONB => {
-                let before = self.present_value(slot, place);
-                self.with_member(session, (whole, before), target, value).await?
-            }
-            _ => {
-                let indexes = self.indexes(session, target).await?;
-                let element = self.element_type(slot, target, fields)?.oid;
-                // A domain may refuse the new value, so the old one has to last until then.
-                if place.is_none() && whole.domain == Oid::INVALID {
-                    return set_element(&mut self.frame.values[slot], element, &indexes, value);
-                }
-                let mut array = self.present_value(slot, place);
-                set_element(&mut array, element, &indexes, value)?;
-                array
-            }
-        };
-        let inner = session.inner().await?;
-        // What a domain demands of a value as a whole.
-        let value = converted(value, whole.base(), whole, &inner.eval)?;
-        match place {
-            Some(place) => self.frame.assign_field(slot, place, value, &inner.eval)?,
-            None => self.frame.values[slot] = value,
-        }
-        Ok(())
-    }
-
-    /// The value of a variable, or of its field at a place.
-    fn present_value(&self, slot: usize, place: Option<usize>) -> Datum {
-        match (place, &self.frame.values[slot]) {
-            (Some(place), Datum::Record(row)) => row.get(place).map_or(Datum::Null, |(_, value)| value.clone()),
-            (Some(_), _) => Datum::Null,
-            (None, value) => value.clone(),
-        }
-    }
-
-    /// The subscripts of an array's element.
-    async fn indexes(&mut self, session: &mut dyn Host, target: &Target) -> SqlResult<Vec<i32>> {
-        let mut indexes = Vec::with_capacity(target.steps.len());
-        for step in &target.steps {
-            let Step::Index { lower: Some(index), .. } = step else { continue };
-            match self.value(session, index, SqlType::new(Oid::INT4)).await? {
-                Datum::Int4(index) => indexes.push(index),
-                _ => {
-                    let message = "array subscript in assignment must not be null";
-                    return Err(SqlError::new(SqlState::NullValueNotAllowed, message));
-                }
-            }
-        }
-        Ok(indexes)
-    }
-
-    /// An hstore or jsonb value with another value under the target's subscripts, as UPDATE makes it.
-    #[boxed::future]
-    async fn with_member(
-        &mut self,
-        session: &mut dyn Host,
-        (sql_type, before): (SqlType, Datum),
-        target: &Target,
-        value: Datum,
-    ) -> SqlResult<Datum> {
-        let inner = session.inner().await?;
-        let (mut keys, mut is_array) = (Vec::with_capacity(target.steps.len()), None);
-        for step in &target.steps {
-            let Step::Index { lower: Some(key), .. } = step else { continue };
-            let key = self.typed(session, key, None).await?;
-            is_array.get_or_insert(matches!(key.sql_type.oid, Oid::INT2 | Oid::INT4));
-            keys.push(converted(key.value, key.sql_type, SqlType::new(Oid::TEXT), &inner.eval)?);
-        }
-        let (function, first) = match sql_type.oid {
-            Oid::JSONB => (json_assign(), vec![before, value, Datum::Bool(is_array == Some(true))]),
-            _ if keys.len() == 1 => (hstore_assign(), vec![before, value]),
-            _ => return Err(SqlError::new(SqlState::FeatureNotSupported, "hstore allows only one subscript")),
-        };
-        function.call(&inner.eval, &[first, keys].concat())
+        let path = self.path(session, target).await?;
+        let value = self.value(session, value, path.sql_type).await?;
+        path.assign(&mut self.frame, value, &session.inner().await?.eval)
     }
 
     /// FOREACH gives the fields of an element to a row variable or a list of variables, and all of it to any other.
@@ -270,9 +147,8 @@ impl Run {
                 self.frame.assign(slot, Typed { value, sql_type: from, columns: None }, &inner.eval)?;
                 continue;
             }
-            let element = self.element_type(slot, target, fields)?;
-            let value = converted(value, from, element, &inner.eval)?;
-            self.assign_part(session, slot, target, fields, value).await?;
+            let path = self.path(session, target).await?;
+            path.assign(&mut self.frame, converted(value, from, path.sql_type, &inner.eval)?, &inner.eval)?;
         }
         Ok(())
     }
