@@ -6,7 +6,7 @@ pub struct Function {
     /// The outermost block.
     pub block: Block,
     /// `#variable_conflict`
-    pub conflict: Conflict,
+    pub conflict: Option<Conflict>,
     /// How many [`Sql`] texts there are; they are numbered from 0.
     pub texts: usize,
 }

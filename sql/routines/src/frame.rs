@@ -86,7 +86,7 @@ pub(crate) struct Frame {
     pub(crate) values: Vec<Datum>,
     scopes: Vec<Scope>,
     aliases: Vec<Alias>,
-    conflict: NameConflict,
+    pub(crate) conflict: Conflict,
     /// A number for the columns of all records.
     signature: u64,
     /// That of the call, which variables have that declare none.
@@ -102,12 +102,8 @@ pub(crate) struct Level {
 }
 
 impl Frame {
-    pub(crate) fn new(conflict: Conflict) -> Self {
-        let conflict = match conflict {
-            Conflict::Error => NameConflict::Error,
-            Conflict::UseVariable => NameConflict::UseVariable,
-            Conflict::UseColumn => NameConflict::UseColumn,
-        };
+    pub(crate) fn new() -> Self {
+        let conflict = Conflict::Error;
         let (slots, tables, system, values, scopes, aliases) = Default::default();
         Self { slots, tables, system, values, scopes, aliases, conflict, signature: 0, collation: None }
     }
@@ -229,7 +225,7 @@ impl Frame {
 
     /// A number for the columns of all records: a statement's plan is good for others only while it stays the same.
     pub(crate) fn signature(&self) -> u64 {
-        self.signature
+        self.signature ^ self.conflict as u64
     }
 
     fn sign(&mut self) {
@@ -260,7 +256,11 @@ impl Variables for Frame {
     }
 
     fn conflict(&self) -> NameConflict {
-        self.conflict
+        match self.conflict {
+            Conflict::Error => NameConflict::Error,
+            Conflict::UseVariable => NameConflict::UseVariable,
+            Conflict::UseColumn => NameConflict::UseColumn,
+        }
     }
 
     fn table(&self, name: &str) -> Option<(usize, Vec<(String, SqlType)>)> {

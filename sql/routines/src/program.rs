@@ -84,12 +84,17 @@ pub struct Inner {
     fingerprint: u64,
     /// Of the settings.
     pub generation: u64,
+    options: std::sync::OnceLock<crate::options::Options>,
 }
 
 impl Inner {
     /// Plans are shared between those of one catalog and fingerprint.
     pub fn new(snapshot: Arc<Snapshot>, eval: EvalContext, fingerprint: u64, generation: u64) -> Self {
-        Self { snapshot, eval, fingerprint, generation }
+        Self { snapshot, eval, fingerprint, generation, options: std::sync::OnceLock::new() }
+    }
+
+    pub(crate) fn options(&self) -> &crate::options::Options {
+        self.options.get_or_init(|| crate::options::Options::of(&self.eval))
     }
 
     /// The plan of a bound statement.

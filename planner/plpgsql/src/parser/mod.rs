@@ -49,15 +49,15 @@ struct Parser<'t> {
 
 impl Parser<'_> {
     /// `#option value` at the beginning.
-    fn options(&mut self) -> SqlResult<Conflict> {
-        let mut conflict = Conflict::default();
+    fn options(&mut self) -> SqlResult<Option<Conflict>> {
+        let mut conflict = None;
         while self.take_symbol("#") {
             let name = self.name()?;
             let value = self.name()?;
             conflict = match (name.as_str(), value.as_str()) {
-                ("variable_conflict", "error") => Conflict::Error,
-                ("variable_conflict", "use_variable") => Conflict::UseVariable,
-                ("variable_conflict", "use_column") => Conflict::UseColumn,
+                ("variable_conflict", "error") => Some(Conflict::Error),
+                ("variable_conflict", "use_variable") => Some(Conflict::UseVariable),
+                ("variable_conflict", "use_column") => Some(Conflict::UseColumn),
                 ("print_strict_params", "on" | "off") => conflict,
                 _ => {
                     self.at -= 1;

@@ -144,7 +144,7 @@ pub fn run_anonymous<'s>(session: &'s mut dyn Host, body: &'s str) -> BoxFuture<
 
 impl Run {
     fn new(program: Arc<Program>, answers: Answers) -> Self {
-        let mut frame = Frame::new(program.function.conflict);
+        let mut frame = Frame::new();
         let name = program.shown.split('(').next().unwrap_or_default().to_owned();
         frame.open(Some(&name));
         let found = frame.declare_plain("found", Kind::Value(SqlType::new(Oid::BOOL)), Datum::Bool(false));
@@ -167,6 +167,7 @@ impl Run {
     /// Runs the function's block.
     async fn execute(&mut self, session: &mut dyn Host) -> SqlResult<()> {
         let program = Arc::clone(&self.program);
+        self.frame.conflict = program.function.conflict.unwrap_or(session.inner().await?.options().conflict);
         self.caller = session.push_caller(Caller::PlPgSql { program: Arc::clone(&program), place: None, sql: None });
         let flow = self.block(session, &program.function.block).await;
         session.pop_caller(self.caller);

@@ -12,6 +12,7 @@ use crate::{
     DynamicParameters, ErrorContext, Host,
     assign::{Typed, converted},
     frame::Columns,
+    options::ExtraCheck,
     run::{Run, at_line},
 };
 
@@ -39,7 +40,7 @@ impl Run {
     }
 
     pub(super) async fn sql(&mut self, session: &mut dyn Host, text: &Sql, into: Option<&Into>) -> SqlResult<()> {
-        let (plan, _) = session.statement_of(&self.program, text, &self.frame).await?;
+        let (plan, inner) = session.statement_of(&self.program, text, &self.frame).await?;
         let changes = matches!(
             plan.statement,
             Statement::Insert(_)
@@ -48,7 +49,9 @@ impl Run {
                 | Statement::Merge(_)
                 | Statement::WithChanges(_)
         );
-        let taken = into.map(|into| 1 + usize::from(into.strict));
+        // A command must not change more rows than the one that is seen.
+        let further = if changes { ExtraCheck::Error } else { inner.options().too_many_rows };
+        let taken = into.map(|into| 1 + usize::from(into.strict || !changes && further != ExtraCheck::Off));
         let outcome = match self.deferring(&plan.statement, text) {
             Some(context) => session.defer(&plan, &self.frame.values, context).await,
             None => session.run(&plan, &self.frame.values, taken).await,
@@ -56,7 +59,7 @@ impl Run {
         let outcome = outcome.map_err(|error| in_statement(error, &text.text))?;
         match (outcome, into) {
             (Executed::Rows { fields, rows }, Some(into)) => {
-                let taken = self.take_into(session, &fields, rows, into, changes).await;
+                let taken = self.take_into(session, &fields, rows, into, further).await;
                 taken.map_err(|error| in_statement(error, &text.text))
             }
             (Executed::Rows { .. }, None) => {
@@ -89,25 +92,27 @@ impl Run {
         self.set_found(count > 0);
     }
 
-    /// Gives the first row to variables.
+    /// Gives the first row to variables. `further` is what a second row means without STRICT.
     async fn take_into(
         &mut self,
         session: &mut dyn Host,
         fields: &[Field],
         mut rows: RowStream,
         into: &Into,
-        changes: bool,
+        further: ExtraCheck,
     ) -> SqlResult<()> {
-        // More than one row is an error of STRICT, and of commands that have changed more than the one that is seen.
-        let wanted = if into.strict || changes { 2 } else { 1 };
+        let further = if into.strict { ExtraCheck::Error } else { further };
+        let wanted = if further == ExtraCheck::Off { 1 } else { 2 };
         let mut found: Vec<Vec<Datum>> = Vec::new();
         while found.len() < wanted {
             let Some(batch) = rows.next().await? else { break };
             found.extend(batch.into_datums(fields)?);
         }
-        if found.len() > 1 && wanted == 2 {
-            return Err(SqlError::new(SqlState::TooManyRows, "query returned more than one row")
-                .with_hint("Make sure the query returns a single row, or use LIMIT 1."));
+        if found.len() > 1 {
+            further.report(session, || {
+                SqlError::new(SqlState::TooManyRows, "query returned more than one row")
+                    .with_hint("Make sure the query returns a single row, or use LIMIT 1.")
+            })?;
         }
         if found.is_empty() && into.strict {
             return Err(SqlError::new(SqlState::NoDataFound, "query returned no rows"));
@@ -186,7 +191,7 @@ impl Run {
     ) -> SqlResult<()> {
         match (outcome, into) {
             (Executed::Rows { fields, rows }, Some(into)) => {
-                let taken = self.take_into(session, &fields, rows, into, false).await;
+                let taken = self.take_into(session, &fields, rows, into, ExtraCheck::Off).await;
                 taken.map_err(|error| in_statement(error, text))
             }
             (Executed::Rows { mut rows, .. }, None) => {

@@ -169,7 +169,7 @@ impl Run {
         let (Some(condition), false) = (self.known(inner, condition), matches!(message, Some(None))) else {
             return Ok(None);
         };
-        if self.holds(inner, &condition)? {
+        if !inner.options().checks_asserts || self.holds(inner, &condition)? {
             return Ok(Some(Flow::Next));
         }
         let message = message.flatten().map_or(Ok(Datum::Null), |message| self.computed(inner, &message))?;

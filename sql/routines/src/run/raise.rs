@@ -57,7 +57,7 @@ impl Run {
         condition: &Sql,
         message: Option<&Sql>,
     ) -> SqlResult<()> {
-        if self.condition(session, condition).await? {
+        if !session.inner().await?.options().checks_asserts || self.condition(session, condition).await? {
             return Ok(());
         }
         let message = match message {

@@ -188,6 +188,7 @@ impl Ready {
     /// A function with each of its expressions planned; `None` if it does more than compute.
     pub(crate) fn new(call: &RoutineCall, program: &Arc<Program>, inner: Arc<Inner>) -> SqlResult<Option<Self>> {
         let mut run = Run::new(Arc::clone(program), Answers::of(call));
+        run.frame.conflict = program.function.conflict.unwrap_or(inner.options().conflict);
         run.declare_arguments(&inner, call, vec![Datum::Null; call.types.len()])?;
         let arguments = call.routine.arguments.iter().enumerate();
         // FOUND comes first.

@@ -126,6 +126,9 @@ impl Run {
                 }
                 (Kind::Row(_, wanted), true) => {
                     let wanted = Arc::clone(wanted);
+                    if row.is_some() && wanted.len() != columns.len() {
+                        inner.options().strict_multi_assignment.report(session, other_count)?;
+                    }
                     let row = match record(row, columns) {
                         Some(row) => reshaped(&row, Some(columns), &wanted, &inner.eval)?,
                         None => empty_row(&wanted),
@@ -134,6 +137,9 @@ impl Run {
                 }
                 _ => {}
             }
+        }
+        if row.is_some() && targets.len() != columns.len() {
+            inner.options().strict_multi_assignment.report(session, other_count)?;
         }
         let mut values = row.into_iter().flatten().zip(columns.iter());
         for target in targets {
@@ -156,6 +162,10 @@ impl Run {
     pub(super) fn set_found(&mut self, found: bool) {
         self.frame.values[self.found] = Datum::Bool(found);
     }
+}
+
+fn other_count() -> SqlError {
+    SqlError::new(SqlState::DatatypeMismatch, "number of source and target fields in assignment does not match")
 }
 
 /// A row as one value.
