@@ -71,6 +71,9 @@ impl Binder<'_> {
         if let Some(converted) = self.own_cast(&expr, target, context)? {
             return Ok(converted);
         }
+        if let Some(converted) = super::inherited_rows::as_ancestor(self.resolver.catalog(), &expr, target) {
+            return Ok(converted);
+        }
         if cast_context(from.oid, target.oid).is_none_or(|needed| needed > context) {
             return Err(no_cast(from, target, context));
         }

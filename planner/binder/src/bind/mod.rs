@@ -27,6 +27,7 @@ mod function_rows;
 mod in_place;
 mod index_shapes;
 mod joins;
+mod inherited_rows;
 mod json_records;
 mod large_objects;
 mod late;

@@ -44,6 +44,22 @@ pub fn record_assign() -> &'static Function {
     &ASSIGN
 }
 
+/// Some fields of a row, by their places.
+static PROJECT: Function = function("record.project", &[Oid::RECORD], Oid::RECORD, |_, args| {
+    let [Datum::Record(fields), places @ ..] = args else { return Err(mismatch(args)) };
+    let field = |place: &Datum| match place {
+        Datum::Int4(at) => fields.get(*at as usize).cloned(),
+        _ => None,
+    };
+    Ok(Datum::Record(places.iter().map(field).collect::<Option<Vec<_>>>().ok_or_else(|| mismatch(args))?.into()))
+})
+.stable();
+
+/// The function that makes a table's row one of a table from which it inherits.
+pub fn record_project() -> &'static Function {
+    &PROJECT
+}
+
 /// A row that carries the names of its fields.
 static NAMED: Function = function("record.named", &[Oid::RECORD, Oid(1009)], Oid::RECORD, |_, args| match args {
     [Datum::Record(record), Datum::Array(names)] => {

@@ -86,7 +86,10 @@ impl Binder<'_> {
             signatures.push(Signature { args, variadic: None, result: way.routine.result.oid, at: Some(ways.len()) });
             ways.push(way);
         }
-        let types: Vec<SqlType> = given.args.iter().map(Expr::sql_type).collect();
+        let declared = |(at, arg): (usize, &Expr)| {
+            crate::bind::inherited_rows::declared_type(self.resolver.catalog(), &signatures, at, arg.sql_type())
+        };
+        let types: Vec<SqlType> = given.args.iter().enumerate().map(declared).collect();
         let (signature, types, actual) = resolve_signature(name, &signatures, &types)
             .map_err(|error| if given.names.is_empty() { error } else { no_such_names(name, given, error) })?;
         let Some(at) = signature.at else { return Ok(None) };
