@@ -10,6 +10,7 @@ mod simple;
 mod sql_json;
 mod view;
 mod worded;
+mod xml;
 
 use std::rc::Rc;
 

@@ -56,13 +56,13 @@ impl Writer<'_> {
                 self.operand(zone, false, expr);
                 self.push(")");
             }
-            _ => return false,
+            _ => return crate::xml::write(self, name, args),
         }
         true
     }
 
     /// Words with an argument behind each but the last.
-    fn between_words(&mut self, words: &[&str], args: &[&Expr]) {
+    pub(super) fn between_words(&mut self, words: &[&str], args: &[&Expr]) {
         for (at, word) in words.iter().enumerate() {
             self.push(word);
             args.get(at).into_iter().for_each(|arg| self.expr(arg, false));

@@ -18,7 +18,7 @@ mod tests;
 
 pub use declaration::Declaration;
 pub use indent::indented;
-pub use names::element_name;
+pub use names::{element_name, sql_name};
 pub use path::{Namespaces, exists, find};
 pub use read::{Whole, check, is_document};
 pub use table::rows;
