@@ -76,7 +76,7 @@ static BY_NAME: LazyLock<HashMap<String, Vec<Arc<RoutineDescriptor>>>> = LazyLoc
     let mut by_name = HashMap::<_, Vec<_>>::new();
     let of_values =
         large_object::FUNCTIONS.into_iter().chain(OF_VALUES).map(routine).chain(OF_STATISTICS.map(of_statistics));
-    for function in of_values.chain(of_objects).chain(of_replication()).chain([
+    for function in of_values.chain(of_objects).chain(of_replication()).chain(of_text_search()).chain(of_the_server()).chain([
         check_functions::sharddb_check(),
         get_acl(),
         sequence_data(),
@@ -143,6 +143,56 @@ fn sequence_data() -> RoutineDescriptor {
         &[("sequence_oid", Oid::REGCLASS)],
         &[("last_value", Oid::INT8), ("is_called", Oid::BOOL)],
     )
+}
+
+/// Those that run a query of the caller's, which may end in a semicolon or a comment.
+fn of_text_search() -> [RoutineDescriptor; 3] {
+    let statistics = |oid, inputs: &[(&str, Oid)], entries: &str, weights: &str| RoutineDescriptor {
+        language: Language::PlPgSql,
+        body: format!(
+            "BEGIN RETURN QUERY EXECUTE pg_catalog.format($query$
+                SELECT lexeme, pg_catalog.count(*)::int, pg_catalog.sum(entries)::int
+                FROM (SELECT w.lexeme, {entries} AS entries FROM (%s\n) q (v), pg_catalog.unnest(q.v) w) s
+                WHERE entries > 0 GROUP BY 1 ORDER BY 1 DESC
+            $query$, pg_catalog.rtrim($1, '; \t\n')) USING {weights}; END"
+        ),
+        returns_set: true,
+        rows: 10_000.0,
+        ..of_records(("ts_stat", oid), inputs, &[("word", Oid::TEXT), ("ndoc", Oid::INT4), ("nentry", Oid::INT4)])
+    };
+    let inputs = [("query", Oid::TEXT), ("weights", Oid::TEXT)];
+    let all = "coalesce(pg_catalog.cardinality(w.positions), 1)";
+    let weighted = format!(
+        "CASE WHEN $1 !~* '[abcd]' THEN {all}
+        ELSE (SELECT pg_catalog.count(*) FROM pg_catalog.unnest(w.weights) u WHERE pg_catalog.strpos($1, u) > 0) END"
+    );
+    let rewrite = RoutineDescriptor {
+        language: Language::PlPgSql,
+        body: "DECLARE result tsquery := $1; target tsquery; substitute tsquery; BEGIN
+            FOR target, substitute IN EXECUTE $2 LOOP
+                result := coalesce(pg_catalog.ts_rewrite(result, target, substitute), result);
+            END LOOP;
+            RETURN result; END"
+            .to_owned(),
+        ..routine(("ts_rewrite", 3685, &[Oid::TSQUERY, Oid::TEXT], Oid::TSQUERY))
+    };
+    [statistics(3689, &inputs[..1], all, "''"), statistics(3690, &inputs, &weighted, "pg_catalog.upper($2)"), rewrite]
+}
+
+fn of_the_server() -> [RoutineDescriptor; 3] {
+    let columns = [("name", Oid::TEXT), ("size", Oid::INT8), ("modification", Oid::TIMESTAMPTZ)];
+    let files = |oid, inputs: &[(&str, Oid)]| RoutineDescriptor {
+        returns_set: true,
+        rows: 20.0,
+        ..of_records(("pg_ls_tmpdir", oid), inputs, &columns)
+    };
+    let control = [
+        ("pg_control_version", Oid::INT4),
+        ("catalog_version_no", Oid::INT4),
+        ("system_identifier", Oid::INT8),
+        ("pg_control_last_modified", Oid::TIMESTAMPTZ),
+    ];
+    [files(5029, &[]), files(5030, &[("tablespace", Oid::OID)]), of_records(("pg_control_system", 3441), &[], &control)]
 }
 
 fn of_replication() -> [RoutineDescriptor; 3] {

@@ -10,8 +10,10 @@ use crate::{Catalog, DatabaseDescriptor};
 /// Whose all of it is: the first superuser's.
 pub const SYSTEM_OWNER: Oid = Oid(10);
 
-/// Functions that nobody else may call at first: `lo_import`, `lo_export`, `pg_stat_reset` and `pg_reload_conf`.
-const OF_OWNER: [Oid; 5] = [Oid(764), Oid(765), Oid(767), Oid(2274), Oid(2621)];
+/// Functions that not everybody may call at first: `lo_import`, `lo_export`, `pg_stat_reset`, `pg_reload_conf` and `pg_ls_tmpdir`.
+const OF_OWNER: [Oid; 7] = [Oid(764), Oid(765), Oid(767), Oid(2274), Oid(2621), OF_MONITORS[0], OF_MONITORS[1]];
+/// Those of them that `pg_monitor` may call.
+const OF_MONITORS: [Oid; 2] = [Oid(5029), Oid(5030)];
 
 /// Something of the system that there are privileges on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,7 +49,10 @@ impl SystemObject {
         match self {
             Self::Relation(_) => usual.concat(&first_readers(name)),
             Self::Function(oid) if OF_OWNER.contains(&oid) => {
-                usual.items().iter().filter(|item| item.grantee == SYSTEM_OWNER).copied().collect()
+                let own = usual.items().iter().filter(|item| item.grantee == SYSTEM_OWNER).copied();
+                let of_monitors = own.clone().filter(|_| OF_MONITORS.contains(&oid));
+                own.chain(of_monitors.map(|item| super::AclItem { grantee: super::PredefinedRole::MONITOR, ..item }))
+                    .collect()
             }
             Self::Function(_) | Self::Language(_) => usual,
         }

@@ -38,12 +38,14 @@ impl PredefinedRole {
     pub const CHECKPOINT: Oid = Oid(4544);
     /// `pg_maintain`
     pub const MAINTAIN: Oid = Oid(6337);
+    /// `pg_monitor`
+    pub const MONITOR: Oid = Oid(3373);
 }
 
 /// The superuser that a fresh cluster has, who grants what nobody else has granted.
 const FIRST_ROLE: Oid = Oid(10);
 
-const MONITOR: Oid = Oid(3373);
+const MONITOR: Oid = PredefinedRole::MONITOR;
 
 const ROLES: [(Oid, &str, &[Oid]); 13] = [
     (PredefinedRole::DATABASE_OWNER, "pg_database_owner", &[]),

@@ -3,6 +3,7 @@
 mod json;
 mod query;
 mod rank;
+mod rewrite;
 mod rows;
 mod text;
 mod vector;

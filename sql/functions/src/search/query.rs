@@ -73,6 +73,7 @@ fn phrase(left: &TsQuery, right: &TsQuery, by: i32) -> SqlResult<TsQuery> {
 pub(crate) static QUERIES: &[Function] = &[
     function("numnode", &[Q], Oid::INT4, |_, args| one(args, |query: &TsQuery| query.items().len() as i32)),
     function("querytree", &[Q], T, |_, args| one(args, indexable)),
+    function("ts_rewrite", &[Q, Q, Q], Q, |_, args| three(args, super::rewrite::rewrite)),
     function("tsquery_phrase", &[Q, Q, Oid::INT4], Q, |_, args| three(args, phrase)),
     operator("tsquery_phrase", "<->", &[Q, Q], Q, |_, args| two(args, |left, right| phrase(left, right, 1))),
     operator("tsquery_and", "&&", &[Q, Q], Q, |_, args| two(args, |a: &TsQuery, b: &TsQuery| a.join(b, Item::And))),

@@ -14,6 +14,7 @@ mod host;
 mod inside;
 mod large_objects;
 mod serve;
+mod server_files;
 mod session_functions;
 mod stable_calls;
 mod statements;

@@ -5,7 +5,7 @@ use catalog::{
     Volatility,
     check_functions::SHARDDB_CHECK,
     publication::Publishing,
-    rights::{Privileges, Rights},
+    rights::{Privileges, Rights, SystemObject, denied},
 };
 use functions::XmlTable;
 use plan::RoutineCall;
@@ -28,6 +28,15 @@ impl Session {
                 self.query_to_xml(query, (*nulls, *forest), namespace).await?
             }
             ("pg_get_sequence_data", [Datum::Oid(sequence)]) => self.sequence_data(types::Oid(*sequence)).await?,
+            ("pg_control_system", _) => super::server_files::control_system(&self.state.engine).await?,
+            (name @ "pg_ls_tmpdir", args) => {
+                let inner = self.inner().await?;
+                let rights = Rights::of(&inner.snapshot.catalog, &inner.eval.user);
+                if rights.on_system(SystemObject::Function(call.routine.oid), name, Privileges::EXECUTE).is_empty() {
+                    return Err(denied("function", name));
+                }
+                return super::server_files::temporary_files(&self.state.engine, args);
+            }
             ("pg_export_snapshot", _) => Datum::text(self.state.export_snapshot().await?),
             ("pg_get_publication_tables", [Datum::Text(name)]) => {
                 let eval = self.inner().await?.eval.clone();

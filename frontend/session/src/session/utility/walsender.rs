@@ -258,7 +258,7 @@ async fn prepare_journals(engine: &crate::Engine, database: Oid, txn: TxnId) -> 
     journal_for_slot(engine, Requester { database, lock_timeout_ms: 0, txn }).await.map(|()| true)
 }
 
-async fn system_identifier(client: &kv::Client) -> SqlResult<String> {
+pub(in crate::session) async fn system_identifier(client: &kv::Client) -> SqlResult<String> {
     let settings = client.meta().cluster().settings().await?;
     if let Some(known) =
         settings.into_iter().find(|setting| setting.name == SYSTEM_IDENTIFIER).and_then(|setting| setting.value)
