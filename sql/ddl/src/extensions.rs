@@ -23,6 +23,7 @@ use crate::{
     Changes,
     depend::{Dependent, Target, normal, owned},
     trigger_functions::{lo_functions, moddatetime},
+    view_functions::{STATEMENTS, statement_functions},
     who::refused,
 };
 
@@ -113,11 +114,14 @@ impl Changes<'_> {
             let function = moddatetime(self.new_oid().await?, schema, self.draft.actor.role);
             self.put_new_member(function)?;
         }
-        if name == AMCHECK {
-            for function in amcheck_functions(schema, self.draft.actor.role) {
-                let oid = self.new_oid().await?;
-                self.put_new_member(RoutineDescriptor { oid, ..function })?;
-            }
+        let functions = match name {
+            AMCHECK => amcheck_functions(schema, self.draft.actor.role),
+            STATEMENTS => statement_functions(schema, self.draft.actor.role, self.draft.eval.format.version),
+            _ => Vec::new(),
+        };
+        for function in functions {
+            let oid = self.new_oid().await?;
+            self.put_new_member(RoutineDescriptor { oid, ..function })?;
         }
         self.put_comment(EXTENSIONS, oid, 0, Some(found.comment)).await
     }

@@ -103,6 +103,7 @@ mod types;
 mod unique_keys;
 mod validate;
 pub mod verification;
+mod view_functions;
 mod views;
 mod who;
 

@@ -61,7 +61,7 @@ END";
     [trigger_function((Oid::INVALID, schema, "lo_manage"), owner, body.to_owned()), as_oid]
 }
 
-fn trigger_function((oid, schema, name): (Oid, Oid, &str), owner: Oid, body: String) -> RoutineDescriptor {
+pub(crate) fn trigger_function((oid, schema, name): (Oid, Oid, &str), owner: Oid, body: String) -> RoutineDescriptor {
     RoutineDescriptor {
         oid,
         schema,
