@@ -153,7 +153,8 @@ impl Virtuals {
 
     /// The last value of every sequence that has given one and that the user may read.
     async fn positions(&self) -> SqlResult<HashMap<Oid, i64>> {
-        let (mut found, host) = (HashMap::new(), self.host.upgrade().ok_or_else(|| SqlError::internal("the session has ended"))?);
+        let (mut found, host) =
+            (HashMap::new(), self.host.upgrade().ok_or_else(|| SqlError::internal("the session has ended"))?);
         for object in self.snapshot.catalog.objects() {
             let Descriptor::Sequence(sequence) = object else { continue };
             let rights = Privileges::SELECT | Privileges::USAGE;

@@ -277,7 +277,9 @@ impl<'a> Writer<'a> {
                 writer.push(&format!("{symbol} "));
                 writer.operand(input, true, expr);
             }),
-            (_, [row, ..]) if std::ptr::eq(function, functions::record_project()) => self.conversion(expr, row, expr.sql_type()),
+            (_, [row, ..]) if std::ptr::eq(function, functions::record_project()) => {
+                self.conversion(expr, row, expr.sql_type())
+            }
             _ if self.worded_call(expr, function.name, args) => {}
             _ => self.named(&shown::function(function, self.format), args),
         }

@@ -76,11 +76,13 @@ static BY_NAME: LazyLock<HashMap<String, Vec<Arc<RoutineDescriptor>>>> = LazyLoc
     let mut by_name = HashMap::<_, Vec<_>>::new();
     let of_values =
         large_object::FUNCTIONS.into_iter().chain(OF_VALUES).map(routine).chain(OF_STATISTICS.map(of_statistics));
-    for function in of_values.chain(of_objects).chain(of_replication()).chain(of_text_search()).chain(of_the_server()).chain([
-        check_functions::sharddb_check(),
-        get_acl(),
-        sequence_data(),
-    ]) {
+    for function in of_values
+        .chain(of_objects)
+        .chain(of_replication())
+        .chain(of_text_search())
+        .chain(of_the_server())
+        .chain([check_functions::sharddb_check(), get_acl(), sequence_data()])
+    {
         by_name.entry(function.name.clone()).or_default().push(Arc::new(function));
     }
     by_name

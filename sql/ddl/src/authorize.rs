@@ -12,7 +12,8 @@ use catalog::{
     rights::{Privileges, Rights, denied, must_own},
 };
 use plan::{
-    AlterTable, CommentObject, ConstraintDefinition, ConstraintDefinitionKind, CreateView, Ddl, IdentityChange, OperatorChange, QualifiedName, ReindexTarget, RelationKind, StatisticsChange,
+    AlterTable, CommentObject, ConstraintDefinition, ConstraintDefinitionKind, CreateView, Ddl, IdentityChange,
+    OperatorChange, QualifiedName, ReindexTarget, RelationKind, StatisticsChange,
 };
 use sql_error::{SqlError, SqlResult};
 use types::Oid;
@@ -96,9 +97,9 @@ impl Draft {
                 let makes_one = actions.iter().any(makes_relation) && self.find_relation(table).is_some();
                 if makes_one { self.check_new(&rights, &table.schema) } else { Ok(()) }
             }
-            Ddl::AlterView { name, .. }
-            | Ddl::AlterSequence { name, .. }
-            | Ddl::AlterIndex { name, .. } => self.check_owns_relation(&rights, name),
+            Ddl::AlterView { name, .. } | Ddl::AlterSequence { name, .. } | Ddl::AlterIndex { name, .. } => {
+                self.check_owns_relation(&rights, name)
+            }
             Ddl::Refresh { name, .. } | Ddl::Cluster { table: Some(name), .. } => self.check_maintains(&rights, name),
             Ddl::Rename { name, .. } => {
                 self.check_owns_relation(&rights, name)?;
@@ -203,9 +204,9 @@ impl Draft {
                 self.check_owns_relation(rights, table)?;
                 return self.check_new(rights, &name.schema);
             }
-            StatisticsChange::SetSchema { name, .. } | StatisticsChange::SetTarget { name, .. } | StatisticsChange::Rename { name, .. } => {
-                std::slice::from_ref(name)
-            }
+            StatisticsChange::SetSchema { name, .. }
+            | StatisticsChange::SetTarget { name, .. }
+            | StatisticsChange::Rename { name, .. } => std::slice::from_ref(name),
             StatisticsChange::Drop { names, .. } => names.as_slice(),
         };
         names.iter().try_for_each(|name| match self.find_statistics(name) {

@@ -11,7 +11,10 @@ use types::{
 };
 
 use super::Draft;
-use crate::{Changes, comments::{CLASSES, CONSTRAINTS, STATISTICS}};
+use crate::{
+    Changes,
+    comments::{CLASSES, CONSTRAINTS, STATISTICS},
+};
 
 /// PostgreSQL's bound on columns.
 const COLUMNS_MAX: usize = 1600;
@@ -70,7 +73,9 @@ impl Changes<'_> {
         }
         for (at, statistics) in definition.statistics.iter().enumerate() {
             self.statistics(statistics).await?;
-            if let (StatisticsChange::Create { name, .. }, Some(text)) = (statistics, definition.comment_on(TablePart::Statistics(at))) {
+            if let (StatisticsChange::Create { name, .. }, Some(text)) =
+                (statistics, definition.comment_on(TablePart::Statistics(at)))
+            {
                 comments.push(((STATISTICS, self.draft.find_statistics(name)?.oid), text));
             }
         }
@@ -95,7 +100,8 @@ impl Changes<'_> {
             let before = table.constraints.len();
             self.add_constraint_to(table, constraint, true).await?;
             let made = table.constraints.get(before);
-            let made = made.map(|made| table.index_of(made).map_or((CONSTRAINTS, made.oid), |index| (CLASSES, index.oid)));
+            let made =
+                made.map(|made| table.index_of(made).map_or((CONSTRAINTS, made.oid), |index| (CLASSES, index.oid)));
             comments.extend(made.zip(definition.comment_on(TablePart::Constraint(at))));
         }
         Ok(comments)

@@ -13,7 +13,11 @@ use sql_error::{Notice, SqlError, SqlResult, SqlState};
 use types::Oid;
 
 use super::Draft;
-use crate::{Changes, grantors::{GrantId, RoleGrants}, who::refused};
+use crate::{
+    Changes,
+    grantors::{GrantId, RoleGrants},
+    who::refused,
+};
 
 impl Changes<'_> {
     pub(crate) fn grant_role(&mut self, grant: &GrantRole) -> SqlResult<()> {
@@ -79,7 +83,8 @@ impl Changes<'_> {
                 self.store.client().require_version(ClusterVersion::SEVERAL_GRANTORS, "a second grant of a role")?;
             }
             // From version 16 on, the member's attribute is only the default of its new grants.
-            let inherit = (is_18 && self.store.client().cluster_version() >= ClusterVersion::NEWER_PRIVILEGES).then_some(member.inherit);
+            let inherit = (is_18 && self.store.client().cluster_version() >= ClusterVersion::NEWER_PRIVILEGES)
+                .then_some(member.inherit);
             match known {
                 Some(at) if changed.member_of[at] == with_options(&changed.member_of[at], options) => {
                     let message = format!("role \"{}\" is already a member of role \"{}\"", member.name, role.name);
@@ -116,13 +121,18 @@ impl Changes<'_> {
             let is_meant = |known: &&Membership| known.role == role.oid && (!is_18 || Some(known.grantor) == recorded);
             revoked.extend(member.member_of.iter().filter(is_meant).map(|known| (member.oid, known.grantor)));
             if revoked.len() == before {
-                let by = if is_18 { format!(" by a grant of \"{}\"", self.draft.role_with(grantor)?.name) } else { String::new() };
+                let by = if is_18 {
+                    format!(" by a grant of \"{}\"", self.draft.role_with(grantor)?.name)
+                } else {
+                    String::new()
+                };
                 let message = format!("role \"{}\" is not a member of role \"{}\"{by}", member.name, role.name);
                 self.notices.push(Notice::warning(SqlState::Warning, message));
             }
         }
         let is_whole = options == MembershipOptions::default();
-        let dependents = if is_18 && (is_whole || options.admin.is_some()) { grants.dependents(&revoked) } else { Vec::new() };
+        let dependents =
+            if is_18 && (is_whole || options.admin.is_some()) { grants.dependents(&revoked) } else { Vec::new() };
         if !dependents.is_empty() && !cascade {
             return Err(SqlError::new(SqlState::DependentObjectsStillExist, "dependent privileges exist")
                 .with_hint("Use CASCADE to revoke them too."));
@@ -132,11 +142,20 @@ impl Changes<'_> {
     }
 
     /// Removes one grant, or some of its options.
-    pub(crate) fn revoke(&mut self, role: Oid, (member, grantor): GrantId, options: Option<MembershipOptions>) -> SqlResult<()> {
+    pub(crate) fn revoke(
+        &mut self,
+        role: Oid,
+        (member, grantor): GrantId,
+        options: Option<MembershipOptions>,
+    ) -> SqlResult<()> {
         let mut changed = RoleDescriptor::clone(&*self.draft.role_with(member)?);
         let is_meant = |known: &Membership| known.role == role && known.grantor == grantor;
         match options {
-            Some(options) => changed.member_of.iter_mut().filter(|known| is_meant(known)).for_each(|known| *known = with_options(known, options)),
+            Some(options) => changed
+                .member_of
+                .iter_mut()
+                .filter(|known| is_meant(known))
+                .for_each(|known| *known = with_options(known, options)),
             None => changed.member_of.retain(|known| !is_meant(known)),
         }
         self.put(Descriptor::Role(Arc::new(changed)))
@@ -185,7 +204,8 @@ impl Draft {
     pub(crate) fn memberships_granted_by(&self, grantor: Oid) -> Vec<(Oid, Oid)> {
         let own = self.role_with(grantor).ok().filter(|_| self.eval.enforces_18());
         let roles = BTreeSet::from_iter(own.iter().flat_map(|own| &own.member_of).map(|known| known.role));
-        let members = |role| RoleGrants::of(&self.catalog, role).granted_by(grantor).into_iter().map(move |it| (role, it));
+        let members =
+            |role| RoleGrants::of(&self.catalog, role).granted_by(grantor).into_iter().map(move |it| (role, it));
         roles.into_iter().flat_map(members).collect()
     }
 

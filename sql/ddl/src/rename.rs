@@ -64,12 +64,18 @@ impl Changes<'_> {
 
     /// Stores the names of NOT NULL constraints, where a session sees them, before the names that they are derived from change.
     pub(crate) fn keep_not_null_names(&self, table: &mut TableDescriptor) {
-        if !self.draft.eval.presents_18() || self.store.client().cluster_version() < proto::ClusterVersion::CONSTRAINT_OPTIONS {
+        if !self.draft.eval.presents_18()
+            || self.store.client().cluster_version() < proto::ClusterVersion::CONSTRAINT_OPTIONS
+        {
             return;
         }
         let own = catalog::not_null::NotNull::all(&self.draft.catalog, table).filter(|found| found.parents == 0);
         for (id, name) in Vec::from_iter(own.map(|found| (found.column.id, found.name))) {
-            table.columns.iter_mut().filter(|it| it.id == id).for_each(|it| it.tuning.not_null_name = Some(name.clone()));
+            table
+                .columns
+                .iter_mut()
+                .filter(|it| it.id == id)
+                .for_each(|it| it.tuning.not_null_name = Some(name.clone()));
         }
     }
 }

@@ -113,7 +113,8 @@ impl Changes<'_> {
             Some(Some(password)) if scram::is_md5(password) => {
                 // A former password gives way to one that nobody knows: a cluster without any may trust its clients.
                 role.password = role.password.map(|_| scram::unusable_verifier());
-                let message = format!("role \"{}\" has no usable password, since MD5 hashes are not supported", role.name);
+                let message =
+                    format!("role \"{}\" has no usable password, since MD5 hashes are not supported", role.name);
                 let hint = "Set the password again with ALTER ROLE … PASSWORD or psql's \\password.";
                 let message = SqlError::new(SqlState::Warning, message).with_hint(hint);
                 self.notices.push(Notice { severity: Severity::Warning, message });

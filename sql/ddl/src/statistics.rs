@@ -30,11 +30,15 @@ impl Changes<'_> {
                 self.put(Descriptor::Statistics(Arc::new(renamed)))
             }
             StatisticsChange::SetSchema { name, schema } => {
-                let (found, schema) = (self.draft.find_statistics(name)?, self.draft.destination(schema, &name.name)?.oid);
+                let (found, schema) =
+                    (self.draft.find_statistics(name)?, self.draft.destination(schema, &name.name)?.oid);
                 if schema != found.schema && self.draft.statistics_named(schema, &found.name).is_some() {
                     return Err(taken(&found.name));
                 }
-                self.put(Descriptor::Statistics(Arc::new(StatisticsDescriptor { schema, ..StatisticsDescriptor::clone(&found) })))
+                self.put(Descriptor::Statistics(Arc::new(StatisticsDescriptor {
+                    schema,
+                    ..StatisticsDescriptor::clone(&found)
+                })))
             }
             StatisticsChange::Drop { names, if_exists } => {
                 for name in names {

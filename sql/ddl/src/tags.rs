@@ -53,7 +53,9 @@ pub fn tag(ddl: &Ddl) -> &'static str {
         Ddl::Statistics(change) => match &**change {
             StatisticsChange::Create { .. } => "CREATE STATISTICS",
             StatisticsChange::Drop { .. } => "DROP STATISTICS",
-            StatisticsChange::SetSchema { .. } | StatisticsChange::SetTarget { .. } | StatisticsChange::Rename { .. } => "ALTER STATISTICS",
+            StatisticsChange::SetSchema { .. }
+            | StatisticsChange::SetTarget { .. }
+            | StatisticsChange::Rename { .. } => "ALTER STATISTICS",
         },
         Ddl::Comment { .. } => "COMMENT",
         Ddl::CreateDatabase { .. } => "CREATE DATABASE",

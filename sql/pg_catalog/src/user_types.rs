@@ -5,7 +5,10 @@ use std::iter::successors;
 use catalog::{Catalog, Descriptor, Domain, IndexMethod, TypeDescriptor, TypeKind, rights::Acl};
 use functions::{
     builtin,
-    builtin::{TypeFacts, type_facts, user_types::{ARRAY, ENUM, ROW, base, facts_of}},
+    builtin::{
+        TypeFacts, type_facts,
+        user_types::{ARRAY, ENUM, ROW, base, facts_of},
+    },
 };
 use types::{Datum, Oid, SqlType};
 

@@ -27,7 +27,9 @@ impl ExtraCheck {
     pub(crate) fn report(self, session: &mut dyn crate::Host, finding: impl FnOnce() -> SqlError) -> SqlResult<()> {
         match self {
             Self::Off => Ok(()),
-            Self::Warning => session.raise_notice(Notice { severity: sql_error::Severity::Warning, message: finding() }),
+            Self::Warning => {
+                session.raise_notice(Notice { severity: sql_error::Severity::Warning, message: finding() })
+            }
             Self::Error => Err(finding()),
         }
     }

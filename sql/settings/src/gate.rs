@@ -7,7 +7,10 @@ use catalog::{Catalog, rights::Rights};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::PgVersion;
 
-use crate::{Context, ENFORCED_VERSION, PRESENTED_VERSION, Parameter, Settings, identity::Identities, parameter, text::own_search_configuration};
+use crate::{
+    Context, ENFORCED_VERSION, PRESENTED_VERSION, Parameter, Settings, identity::Identities, parameter,
+    text::own_search_configuration,
+};
 
 const ROLE: &str = "role";
 const SESSION_AUTHORIZATION: &str = "session_authorization";

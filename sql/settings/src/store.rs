@@ -368,7 +368,8 @@ fn check(parameter: &Parameter, text: &str, present: &str) -> SqlResult<String> 
         "plpgsql.extra_errors" | "plpgsql.extra_warnings" => {
             let is_among = |word: &str, known: &[&str]| known.iter().any(|it| word.trim().eq_ignore_ascii_case(it));
             let checks = ["shadowed_variables", "strict_multi_assignment", "too_many_rows"];
-            let is_valid = is_among(&stored, &["", "all", "none"]) || stored.split(',').all(|word| is_among(word, &checks));
+            let is_valid =
+                is_among(&stored, &["", "all", "none"]) || stored.split(',').all(|word| is_among(word, &checks));
             if is_valid { Ok(stored) } else { Err(value::invalid_value(parameter.name, text)) }
         }
         "sharddb.default_replicas_in" | "sharddb.default_leader_in" | "meta_leader_in" | "meta_replicas_in"

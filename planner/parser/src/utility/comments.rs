@@ -43,8 +43,7 @@ const RELATIONS: [(&[&str], &str); 6] = [
 ];
 
 /// Kinds of objects that can have a comment in PostgreSQL and have none here.
-const OTHERS: [&str; 8] =
-    ["aggregate", "function", "procedure", "routine", "rule", "text", "transform", "trigger"];
+const OTHERS: [&str; 8] = ["aggregate", "function", "procedure", "routine", "rule", "text", "transform", "trigger"];
 
 /// Kinds with a name of their own.
 const NAMED: [(&[&str], &str); 16] = [

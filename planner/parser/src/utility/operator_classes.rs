@@ -107,7 +107,9 @@ pub(super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<OperatorClassCom
     };
     let place = match () {
         () if cursor.take_all(&["set", "schema"]) => RawOperatorPlace::Schema(cursor.name()?),
-        () if matches!(object, RawOperatorObject::Operator(_)) && cursor.looking_at(&["rename"]) => return cursor.error(),
+        () if matches!(object, RawOperatorObject::Operator(_)) && cursor.looking_at(&["rename"]) => {
+            return cursor.error();
+        }
         () if cursor.take_all(&["rename", "to"]) => RawOperatorPlace::Rename(cursor.name()?),
         () if cursor.take_all(&["owner", "to"]) => RawOperatorPlace::Owner(grants::role(cursor)?),
         () if let RawOperatorObject::Operator(operator) = &object
@@ -139,10 +141,16 @@ pub(super) fn read(cursor: &mut Cursor<'_>) -> SqlResult<Option<OperatorClassCom
 pub(super) fn object(cursor: &mut Cursor<'_>) -> SqlResult<Option<RawOperatorObject>> {
     Ok(Some(match () {
         () if cursor.take("collation") => RawOperatorObject::Collation(cursor.qualified_name()?),
-        () if cursor.take("cast") => super::operators::types(cursor).map(|(from, to)| RawOperatorObject::Cast(from, to))?,
+        () if cursor.take("cast") => {
+            super::operators::types(cursor).map(|(from, to)| RawOperatorObject::Cast(from, to))?
+        }
         () if !cursor.take("operator") => return Ok(None),
-        () if cursor.take("class") => of_method(cursor).map(|(name, method)| RawOperatorObject::Class { name, method })?,
-        () if cursor.take("family") => of_method(cursor).map(|(name, method)| RawOperatorObject::Family { name, method })?,
+        () if cursor.take("class") => {
+            of_method(cursor).map(|(name, method)| RawOperatorObject::Class { name, method })?
+        }
+        () if cursor.take("family") => {
+            of_method(cursor).map(|(name, method)| RawOperatorObject::Family { name, method })?
+        }
         () => RawOperatorObject::Operator(operator(cursor)?),
     }))
 }

@@ -24,7 +24,10 @@ pub enum RawStatistics {
         if_exists: bool,
         target: i64,
     },
-    SetSchema { name: RelationName, schema: String },
+    SetSchema {
+        name: RelationName,
+        schema: String,
+    },
     Rename {
         name: RelationName,
         new_name: String,

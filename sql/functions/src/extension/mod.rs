@@ -315,7 +315,9 @@ impl Extension {
     /// Likewise its routines.
     pub fn routines_in(&self, catalog: &Catalog, schema: Oid) -> Vec<Arc<RoutineDescriptor>> {
         let types = self.types_in(catalog, schema);
-        let is_own = |oid: &Oid| (*oid == Oid::BOOL && self.name == "pg_stat_statements") || types.iter().any(|(_, known)| known == oid);
+        let is_own = |oid: &Oid| {
+            (*oid == Oid::BOOL && self.name == "pg_stat_statements") || types.iter().any(|(_, known)| known == oid)
+        };
         let named = self.routines.iter().flat_map(|name| catalog.routines_named(name));
         let own = named.filter(|routine| routine.schema == schema && routine.signature().iter().all(is_own));
         own.cloned().chain(catalog.amcheck_members(self.name)).collect()

@@ -61,7 +61,8 @@ impl Tree {
     fn places_of(&self, other: &Self) -> Option<Vec<usize>> {
         let mut places = Vec::new();
         for wanted in &other.operands {
-            places.push((0..self.operands.len()).find(|at| self.operands[*at].matches(wanted) && !places.contains(at))?);
+            places
+                .push((0..self.operands.len()).find(|at| self.operands[*at].matches(wanted) && !places.contains(at))?);
         }
         Some(places)
     }
@@ -75,12 +76,17 @@ impl Tree {
         if self.operands.is_empty() {
             return Ok(Some(self));
         }
-        let found = (self.is_list() && self.item == target.item).then(|| self.places_of(target)).flatten().unwrap_or_default();
+        let found =
+            (self.is_list() && self.item == target.item).then(|| self.places_of(target)).flatten().unwrap_or_default();
         let mut operands = Vec::from_iter(substitute.filter(|_| !found.is_empty()).cloned());
         for (_, operand) in self.operands.into_iter().enumerate().filter(|(at, _)| !found.contains(at)) {
             operands.extend(operand.replace(target, substitute)?);
         }
-        Ok(if operands.len() < self.item.operands() { operands.pop() } else { Some(Self { item: self.item, operands }) })
+        Ok(if operands.len() < self.item.operands() {
+            operands.pop()
+        } else {
+            Some(Self { item: self.item, operands })
+        })
     }
 
     /// In postfix order, with binary operators.

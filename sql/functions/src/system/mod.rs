@@ -72,8 +72,8 @@ pub use partition::{partition_keys, partition_operands};
 pub use privilege::large_object_privilege;
 pub(crate) use privilege::{COLUMN_PRIVILEGES, PRIVILEGES, ROLES};
 pub use record::{
-    check_returned_row, defined_record, is_one_row, name_fields, record_assign, record_field, record_is_null, record_project,
-    row_barrier,
+    check_returned_row, defined_record, is_one_row, name_fields, record_assign, record_field, record_is_null,
+    record_project, row_barrier,
 };
 pub(crate) use routine::ROUTINE;
 pub use rule_definition::rule_definition;

@@ -57,14 +57,21 @@ impl Run {
     }
 
     /// What some subscripts select of a value, and its type.
-    async fn subscripted(&mut self, session: &mut dyn Host, whole: SqlType, steps: &[Step]) -> SqlResult<(Part, SqlType)> {
+    async fn subscripted(
+        &mut self,
+        session: &mut dyn Host,
+        whole: SqlType,
+        steps: &[Step],
+    ) -> SqlResult<(Part, SqlType)> {
         let bounds = steps.iter().filter_map(|step| match step {
             Step::Index { lower, upper } => Some((lower.as_ref(), upper.as_ref().map(Option::as_ref))),
             Step::Field(_) => None,
         });
         let is_slice = bounds.clone().any(|(_, upper)| upper.is_some());
         let indexes = Vec::from_iter(bounds.clone().filter_map(|(lower, _)| lower));
-        let unfit = |what: &str| SqlError::new(SqlState::DatatypeMismatch, format!("type {} does not support {what}", type_name(whole)));
+        let unfit = |what: &str| {
+            SqlError::new(SqlState::DatatypeMismatch, format!("type {} does not support {what}", type_name(whole)))
+        };
         if matches!(whole.oid, Oid::HSTORE | Oid::JSONB) {
             let member = SqlType::new(if whole.oid == Oid::JSONB { Oid::JSONB } else { Oid::TEXT });
             return if is_slice { Err(unfit("slices")) } else { Ok((self.keys(session, &indexes).await?, member)) };
@@ -116,7 +123,10 @@ impl Run {
 impl Path {
     fn enter_field(&mut self, name: &str, catalog: &catalog::Catalog) -> SqlResult<()> {
         let refused = |state, why: &str| {
-            SqlError::new(state, format!("cannot assign to field \"{name}\" because type {} {why}", type_name(self.sql_type)))
+            SqlError::new(
+                state,
+                format!("cannot assign to field \"{name}\" because type {} {why}", type_name(self.sql_type)),
+            )
         };
         let fields = catalog.row_fields(self.sql_type.oid);
         let fields = fields.ok_or_else(|| refused(SqlState::DatatypeMismatch, "is not a composite type"))?;

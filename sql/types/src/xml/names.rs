@@ -31,7 +31,9 @@ pub fn sql_name(name: &str) -> String {
     let mut parts = name.split("_x");
     let first = parts.next().unwrap_or_default().to_owned();
     parts.fold(first, |out, part| {
-        let escaped = part.split_once('_').and_then(|(hex, rest)| Some((char::from_u32(u32::from_str_radix(hex, 16).ok()?)?, rest)));
+        let escaped = part
+            .split_once('_')
+            .and_then(|(hex, rest)| Some((char::from_u32(u32::from_str_radix(hex, 16).ok()?)?, rest)));
         escaped.map_or_else(|| format!("{out}_x{part}"), |(c, rest)| format!("{out}{c}{rest}"))
     })
 }

@@ -157,7 +157,11 @@ impl SessionState {
 }
 
 /// The tables of LOCK TABLE, if a user may lock them. A view stands for all that it reads, which is locked with its owner's rights.
-fn tables_to_lock(user: &Rights<'_>, relations: &[Oid], privileges: Privileges) -> SqlResult<Vec<Arc<TableDescriptor>>> {
+fn tables_to_lock(
+    user: &Rights<'_>,
+    relations: &[Oid],
+    privileges: Privileges,
+) -> SqlResult<Vec<Arc<TableDescriptor>>> {
     let (catalog, mut tables, mut seen) = (user.catalog(), Vec::new(), HashSet::new());
     let mut open = Vec::from_iter(relations.iter().rev().map(|oid| (*oid, user.role())));
     while let Some((oid, role)) = open.pop() {

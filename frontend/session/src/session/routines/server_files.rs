@@ -15,7 +15,12 @@ const GLOBAL_TABLESPACE: u32 = 1664;
 pub(super) async fn control_system(engine: &Engine) -> SqlResult<Datum> {
     let identifier = system_identifier(engine.client()).await?.parse();
     let identifier = identifier.map_err(|_| SqlError::internal("the system identifier is no number"))?;
-    let fields = [(Oid::INT4, Datum::Null), (Oid::INT4, Datum::Null), (Oid::INT8, Datum::Int8(identifier)), (Oid::TIMESTAMPTZ, Datum::Null)];
+    let fields = [
+        (Oid::INT4, Datum::Null),
+        (Oid::INT4, Datum::Null),
+        (Oid::INT8, Datum::Int8(identifier)),
+        (Oid::TIMESTAMPTZ, Datum::Null),
+    ];
     Ok(Datum::Record(fields.into_iter().collect()))
 }
 

@@ -1,7 +1,9 @@
 //! CREATE TABLE (LIKE …): definitions made from another table.
 
 use catalog::{
-    ConstraintKind, Deferrable, Descriptor, IndexDescriptor, SequenceDescriptor, TableDescriptor, TypeKind, not_null::NotNull, rights::{Privileges, Rights},
+    ConstraintKind, Deferrable, Descriptor, IndexDescriptor, SequenceDescriptor, TableDescriptor, TypeKind,
+    not_null::NotNull,
+    rights::{Privileges, Rights},
     tuning::ColumnTuning,
 };
 use functions::builtin;
@@ -46,7 +48,8 @@ impl Binder<'_> {
             if let Some(Relation::Object(object @ Descriptor::Type(found))) = self.resolver.find_relation(&name)
                 && let TypeKind::Composite { attributes, .. } = &found.kind
             {
-                Rights::of(self.resolver.catalog(), &self.resolver.eval_context().user).check(object, Privileges::USAGE)?;
+                Rights::of(self.resolver.catalog(), &self.resolver.eval_context().user)
+                    .check(object, Privileges::USAGE)?;
                 moved += attributes.len();
                 table.columns.splice(at..at, attributes.iter().map(|it| plain_column(&it.name, it.sql_type)));
                 continue;
@@ -63,7 +66,9 @@ impl Binder<'_> {
             }
             let catalog = self.resolver.catalog();
             for (part, original) in originals.into_iter().filter(|_| like.copied.comments) {
-                if let Some(Descriptor::Comment(comment)) = catalog.comments_on(original).find_map(|oid| catalog.get(oid)) {
+                if let Some(Descriptor::Comment(comment)) =
+                    catalog.comments_on(original).find_map(|oid| catalog.get(oid))
+                {
                     table.comments.push((part, comment.text.clone()));
                 }
             }
@@ -84,7 +89,8 @@ fn copied_columns(
     copied: Copied,
 ) -> SqlResult<Vec<ColumnDefinition>> {
     let mut columns = Vec::with_capacity(source.columns.len());
-    let names = Vec::from_iter(NotNull::all(resolver.catalog(), source).filter(|_| resolver.eval_context().presents_18()));
+    let names =
+        Vec::from_iter(NotNull::all(resolver.catalog(), source).filter(|_| resolver.eval_context().presents_18()));
     for column in &source.columns {
         let identity = match &column.identity {
             Some(identity) if copied.identity => {
