@@ -161,6 +161,9 @@ impl ClusterVersion {
     /// A member can have a role from several grantors. An older binary would revoke only one of these grants.
     pub const SEVERAL_GRANTORS: Self = Self(4);
 
+    /// The type sparsevec.
+    pub const SPARSE_VECTORS: Self = Self(4);
+
     /// The version in a message. A binary from before cluster versions sends none, which reads as 0.
     pub fn from_wire(number: u32) -> Self {
         Self(number).max(Self::OLDEST)

@@ -7,7 +7,8 @@ use crate::expression::Writer;
 
 /// Writes a call in SQL's syntax; false, with nothing written, if it has none.
 pub(super) fn write(out: &mut Writer<'_>, function: &str, args: &[Expr]) -> bool {
-    let kind = |document: &Expr| if matches!(constant(document), Some(Datum::Bool(true))) { "DOCUMENT" } else { "CONTENT" };
+    let kind =
+        |document: &Expr| if matches!(constant(document), Some(Datum::Bool(true))) { "DOCUMENT" } else { "CONTENT" };
     match (function, args) {
         ("xmlconcat", _) => out.named("XMLCONCAT", args),
         ("xmlelement", [name, count, rest @ ..]) if let Some(Datum::Int4(count)) = constant(count) => {

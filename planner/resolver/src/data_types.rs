@@ -290,10 +290,13 @@ fn modified(plain: SqlType, name: &str, modifiers: &[&str]) -> SqlResult<SqlType
     if modifiers.is_empty() {
         return Ok(plain);
     }
-    if !matches!(plain.declared(), Oid::VECTOR | Oid::HALFVEC) {
+    if !matches!(plain.declared(), Oid::VECTOR | Oid::HALFVEC | Oid::SPARSEVEC) {
         return Err(SqlError::new(SqlState::SyntaxError, format!("type modifier is not allowed for type \"{name}\"")));
     }
-    let max = types::extended::Vector::DIMENSIONS_MAX;
+    let max = match plain.declared() {
+        Oid::SPARSEVEC => types::extended::SparseVector::DIMENSIONS_MAX,
+        _ => types::extended::Vector::DIMENSIONS_MAX,
+    };
     let message = match modifiers.iter().map(|modifier| modifier.trim().parse::<i32>()).collect::<Vec<_>>()[..] {
         [Ok(..=0)] => format!("dimensions for type {name} must be at least 1"),
         [Ok(count)] if count as usize > max => format!("dimensions for type {name} cannot exceed {max}"),

@@ -128,8 +128,13 @@ impl Changes<'_> {
 
     /// Creates the types of an extension that the database lacks and every node knows.
     fn add_member_types(&mut self, extension: &Extension, schema: Oid, owner: Oid) -> SqlResult<()> {
-        let knows_halfvec = self.store.client().cluster_version() >= ClusterVersion::VECTOR_INDEXES;
-        for (name, oid) in extension.types.iter().filter(|(_, oid)| knows_halfvec || *oid != Oid::HALFVEC) {
+        let version = self.store.client().cluster_version();
+        let is_known = |oid: Oid| match oid {
+            Oid::HALFVEC => version >= ClusterVersion::VECTOR_INDEXES,
+            Oid::SPARSEVEC => version >= ClusterVersion::SPARSE_VECTORS,
+            _ => true,
+        };
+        for (name, oid) in extension.types.iter().filter(|(_, oid)| is_known(*oid)) {
             if self.draft.catalog.user_type(*oid).is_none() {
                 self.draft.check_type_name(schema, name)?;
                 let acl = self.draft.new_acl(DefaultScope::Types, owner, Some(schema))?;

@@ -160,7 +160,7 @@ macro_rules! variants {
 variants! { textsearch: TsQuery TsVector }
 variants! {
     extended: Cube Vector BitString Network Mac Mac8 Money Range Multirange Lsn Tid TransactionId TransactionSnapshot Geometry PathValue
-    Xml CiText Hstore Ltree Lquery Ltxtquery Article HalfVector
+    Xml CiText Hstore Ltree Lquery Ltxtquery Article HalfVector SparseVector
 }
 
 impl<'a> Arg<'a> for &'a Datum {

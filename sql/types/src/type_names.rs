@@ -47,7 +47,7 @@ const INTERVAL_FIELDS: &[(i32, &str)] = &[
 /// The name of a type with its length or precision, as in `character varying(10)`; "???" for an unknown OID.
 pub fn format_type(sql_type: SqlType) -> String {
     let element = sql_type.element().unwrap_or(sql_type);
-    if matches!(element.declared(), Oid::VECTOR | Oid::HALFVEC) && element.modifier > 0 {
+    if matches!(element.declared(), Oid::VECTOR | Oid::HALFVEC | Oid::SPARSEVEC) && element.modifier > 0 {
         return format!(
             "{}({}){}",
             type_name(element.declared()),

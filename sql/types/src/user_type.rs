@@ -104,6 +104,8 @@ impl Oid {
     pub const CUBE: Oid = Oid(MADE | (UserType::Base as u32) << KIND_SHIFT | 16 << NUMBER_SHIFT);
     /// halfvec
     pub const HALFVEC: Oid = Oid(MADE | (UserType::Base as u32) << KIND_SHIFT | 17 << NUMBER_SHIFT);
+    /// sparsevec
+    pub const SPARSEVEC: Oid = Oid(MADE | (UserType::Base as u32) << KIND_SHIFT | 18 << NUMBER_SHIFT);
     /// ltree[]
     pub const LTREE_ARRAY: Oid = Oid(Self::LTREE.0 | ARRAY);
     /// lquery[]

@@ -155,6 +155,14 @@ const OF_BITS: [Line; 3] = [
     ("vector", IndexMethod::Ivfflat, "bit_hamming_ops", Oid::BIT, false),
 ];
 
+const OF_SPARSEVEC: [Line; 5] = [
+    ("vector", IndexMethod::Btree, "sparsevec_ops", Oid::SPARSEVEC, true),
+    ("vector", IndexMethod::Hnsw, "sparsevec_l2_ops", Oid::SPARSEVEC, false),
+    ("vector", IndexMethod::Hnsw, "sparsevec_ip_ops", Oid::SPARSEVEC, false),
+    ("vector", IndexMethod::Hnsw, "sparsevec_cosine_ops", Oid::SPARSEVEC, false),
+    ("vector", IndexMethod::Hnsw, "sparsevec_l1_ops", Oid::SPARSEVEC, false),
+];
+
 static CLASSES: LazyLock<Vec<AddedClass>> = LazyLock::new(|| {
     let in_gin = IN_GIN.iter().map(|(name, input)| ("btree_gin", IndexMethod::Gin, *name, *input, true));
     let class = |((extension, method, name, input, default), at): (Line, u32)| {
@@ -176,6 +184,7 @@ static CLASSES: LazyLock<Vec<AddedClass>> = LazyLock::new(|| {
         .chain(OF_CUBE)
         .chain(OF_HALFVEC)
         .chain(OF_BITS)
+        .chain(OF_SPARSEVEC)
         .zip(0..)
         .map(class)
         .collect()

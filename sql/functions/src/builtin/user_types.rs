@@ -50,7 +50,7 @@ pub fn base(of: Oid) -> &'static TypeFacts {
         Oid::CITEXT => &CITEXT,
         Oid::HSTORE | Oid::LTREE | Oid::LQUERY | Oid::LTXTQUERY => &HSTORE,
         Oid::CUBE => &CUBE,
-        Oid::VECTOR | Oid::HALFVEC => &VECTOR,
+        Oid::VECTOR | Oid::HALFVEC | Oid::SPARSEVEC => &VECTOR,
         _ => &ARTICLE,
     }
 }

@@ -34,7 +34,9 @@ pub(super) fn context(from: Oid, to: Oid) -> Option<CastContext> {
         (Oid::POLYGON, Oid::BOX | Oid::CIRCLE) | (Oid::CIRCLE, Oid::BOX | Oid::POLYGON) => Explicit,
         (Oid::CITEXT, Oid::TEXT | Oid::VARCHAR) => Implicit,
         (Oid::HSTORE, Oid::JSON | Oid::JSONB) | (TEXTS, Oid::HSTORE) => Explicit,
-        (INTEGERS | REALS | DOUBLES | NUMERICS, Oid::VECTOR | Oid::HALFVEC) => Assignment,
+        (INTEGERS | REALS | DOUBLES | NUMERICS, Oid::VECTOR | Oid::HALFVEC | Oid::SPARSEVEC) => Assignment,
+        (Oid::SPARSEVEC, Oid::VECTOR | Oid::HALFVEC) => Assignment,
+        (Oid::VECTOR | Oid::HALFVEC, Oid::SPARSEVEC) => Implicit,
         (Oid::HALFVEC, REALS | Oid::VECTOR) => Assignment,
         (Oid::VECTOR, REALS | Oid::HALFVEC) => Implicit,
         (range, multirange) if range.multirange_type() == Some(multirange) => Explicit,
@@ -48,11 +50,14 @@ pub(super) fn convert(value: &Datum, to: SqlType) -> SqlResult<Option<Datum>> {
         return Ok(Some(Datum::Extended(hstore_from_array(pairs)?.into())));
     }
     match (value, value.as_vector(), to.oid) {
-        (Datum::Array(array), _, Oid::VECTOR | Oid::HALFVEC) => {
+        (Datum::Array(array), _, Oid::VECTOR | Oid::HALFVEC | Oid::SPARSEVEC) => {
             return vector::of_type(to.oid, vector::numbers_of(array)?).map(Some);
         }
-        (_, Some(numbers), Oid::VECTOR | Oid::HALFVEC) => {
+        (_, Some(numbers), Oid::VECTOR | Oid::HALFVEC | Oid::SPARSEVEC) => {
             return vector::of_type(to.oid, numbers.iter().copied()).map(Some);
+        }
+        (Datum::Extended(Extended::SparseVector(sparse)), _, Oid::VECTOR | Oid::HALFVEC) => {
+            return vector::of_type(to.oid, sparse.numbers()).map(Some);
         }
         (_, Some(numbers), REALS) => return Ok(Some(vector::to_array(numbers))),
         _ => {}

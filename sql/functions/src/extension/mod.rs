@@ -19,6 +19,7 @@ pub mod members;
 mod openpgp;
 mod passwords;
 pub mod shown;
+mod sparse_vector;
 mod statements;
 mod tablefunc;
 pub(crate) mod trigram;
@@ -191,8 +192,8 @@ pub static EXTENSIONS: [Extension; COUNT] = [
     },
     Extension { granted: UUIDS, ..granted("uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)") },
     Extension {
-        types: &[("vector", Oid::VECTOR), ("halfvec", Oid::HALFVEC)],
-        functions: &[vector::FUNCTIONS, vector::HALF_FUNCTIONS, vector::BIT_FUNCTIONS],
+        types: &[("vector", Oid::VECTOR), ("halfvec", Oid::HALFVEC), ("sparsevec", Oid::SPARSEVEC)],
+        functions: &[vector::FUNCTIONS, vector::HALF_FUNCTIONS, vector::BIT_FUNCTIONS, sparse_vector::FUNCTIONS],
         comparisons: vector::COMPARISONS,
         aggregates: vector::AGGREGATES,
         ..granted("vector", "0.8.1", "vector data type and ivfflat and hnsw access methods")

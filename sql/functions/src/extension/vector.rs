@@ -5,7 +5,7 @@ use std::{borrow::Cow, cmp::Ordering, sync::Arc};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     ArrayValue, Datum, Oid, SqlType,
-    extended::{BitString, DenseVector, HalfVector, Vector},
+    extended::{BitString, DenseVector, HalfVector, SparseVector, Vector},
 };
 use vectors::kernels;
 
@@ -19,6 +19,7 @@ use crate::{
 
 const V: Oid = Oid::VECTOR;
 const H: Oid = Oid::HALFVEC;
+const S: Oid = Oid::SPARSEVEC;
 const F: Oid = Oid::FLOAT8;
 /// double precision[]
 const DOUBLES: Oid = Oid(1022);
@@ -26,6 +27,7 @@ const DOUBLES: Oid = Oid(1022);
 pub(super) static COMPARISONS: &[[Function; 6]] = &[
     six!([V, V], order; "vector_eq", "vector_ne", "vector_lt", "vector_le", "vector_gt", "vector_ge"),
     six!([H, H], order; "halfvec_eq", "halfvec_ne", "halfvec_lt", "halfvec_le", "halfvec_gt", "halfvec_ge"),
+    six!([S, S], order; "sparsevec_eq", "sparsevec_ne", "sparsevec_lt", "sparsevec_le", "sparsevec_gt", "sparsevec_ge"),
 ];
 
 macro_rules! functions_of {
@@ -103,21 +105,24 @@ fn jaccard_distance(a: &BitString, b: &BitString) -> SqlResult<f64> {
     Ok(1.0 - count_ones(a, b, |x, y| x & y)? / count_ones(a, b, |x, y| x | y)?.max(1.0))
 }
 
-/// Leaves out the overloads for halfvec unless an argument is one, so that untyped arguments mean vector and are not ambiguous.
+/// Leaves out the overloads for sparsevec, and then those for halfvec, unless an argument is one. So untyped arguments mean
+/// vector and are not ambiguous.
 pub(crate) fn prefer_vector(
     mut named: Cow<'static, [&'static Function]>,
     args: &[SqlType],
 ) -> Cow<'static, [&'static Function]> {
-    if let Cow::Owned(all) = &mut named
-        && args.iter().all(|arg| arg.oid != H)
-        && all.iter().any(|function| function.args.contains(&V))
-    {
-        all.retain(|function| !function.args.contains(&H));
+    for (rarer, usual) in [(S, H), (H, V)] {
+        if let Cow::Owned(all) = &mut named
+            && args.iter().all(|arg| arg.oid != rarer)
+            && all.iter().any(|function| function.args.contains(&usual))
+        {
+            all.retain(|function| !function.args.contains(&rarer));
+        }
     }
     named
 }
 
-fn check_dimensions(name: &str, one: usize, other: usize) -> SqlResult<()> {
+pub(super) fn check_dimensions(name: &str, one: usize, other: usize) -> SqlResult<()> {
     if one == other {
         return Ok(());
     }
@@ -141,10 +146,13 @@ fn sum<const HALF: bool>(
     Ok(kernel(a.numbers(), b.numbers()).into())
 }
 
-/// NaN if either is zero.
 fn cosine_distance<const HALF: bool>(a: &DenseVector<HALF>, b: &DenseVector<HALF>) -> SqlResult<f64> {
-    let similarity = sum(a, b, kernels::dot)? / (sum(a, a, kernels::dot)? * sum(b, b, kernels::dot)?).sqrt();
-    Ok(1.0 - similarity.clamp(-1.0, 1.0))
+    Ok(cosine_of_products(sum(a, b, kernels::dot)?, sum(a, a, kernels::dot)? * sum(b, b, kernels::dot)?))
+}
+
+/// The cosine distance from the inner product and the product of the squared lengths. NaN if either vector is zero.
+pub(super) fn cosine_of_products(inner: f64, of_squares: f64) -> f64 {
+    1.0 - (inner / of_squares.sqrt()).clamp(-1.0, 1.0)
 }
 
 fn out_of_range(how: &str) -> SqlError {
@@ -171,8 +179,8 @@ fn multiply<const HALF: bool>(a: &DenseVector<HALF>, b: &DenseVector<HALF>) -> S
     each(a, b, |x, y| x * y)
 }
 
-fn norm(numbers: &[f32]) -> f64 {
-    numbers.iter().map(|number| f64::from(*number).powi(2)).sum::<f64>().sqrt()
+pub(super) fn norm<'n>(numbers: impl IntoIterator<Item = &'n f32>) -> f64 {
+    numbers.into_iter().fold(0.0, |sum, number| sum + f64::from(*number).powi(2)).sqrt()
 }
 
 fn normalize<const HALF: bool>(vector: &DenseVector<HALF>) -> SqlResult<DenseVector<HALF>> {
@@ -186,9 +194,13 @@ fn part<const HALF: bool>(vector: &DenseVector<HALF>, from: i32, count: i32) -> 
     DenseVector::new(vector.numbers().iter().zip(1..).filter(|(_, at)| wanted.contains(at)).map(|(number, _)| *number))
 }
 
-/// A value of vector or of halfvec.
+/// A value of vector, halfvec or sparsevec.
 pub(crate) fn of_type(oid: Oid, numbers: impl IntoIterator<Item = f32>) -> SqlResult<Datum> {
-    Ok(Datum::Extended(if oid == H { HalfVector::new(numbers)?.into() } else { Vector::new(numbers)?.into() }))
+    Ok(Datum::Extended(match oid {
+        H => HalfVector::new(numbers)?.into(),
+        S => SparseVector::of_dense(numbers)?.into(),
+        _ => Vector::new(numbers)?.into(),
+    }))
 }
 
 /// For the casts from arrays.

@@ -29,6 +29,7 @@ mod position;
 mod range;
 mod search;
 mod span;
+mod sparse_vector;
 mod transaction;
 mod vector;
 mod xml;
@@ -53,6 +54,7 @@ pub use place::Tid;
 pub use position::Lsn;
 pub use range::Range;
 pub use span::{Cut, Side, Span, lower_cut, upper_cut};
+pub use sparse_vector::SparseVector;
 use sql_error::{SqlError, SqlResult, SqlState};
 pub(crate) use transaction::parse_c_number;
 pub use transaction::{TransactionId, TransactionSnapshot};
@@ -234,6 +236,8 @@ extended! {
     Cube(Cube) = 32;
     /// halfvec
     HalfVector(HalfVector) = 33;
+    /// sparsevec
+    SparseVector(SparseVector) = 34;
 }
 
 impl Extended {

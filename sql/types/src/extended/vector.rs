@@ -34,7 +34,8 @@ impl<const HALF: bool> DenseVector<HALF> {
     /// # Errors
     /// 22000, 22003 or 54000 for numbers that break the invariant.
     pub fn new(numbers: impl IntoIterator<Item = f32>) -> SqlResult<Self> {
-        let (numbers, name): (Arc<[f32]>, _) = (numbers.into_iter().collect(), Self::NAME);
+        let (numbers, name): (Arc<[f32]>, _) =
+            (numbers.into_iter().take(Self::DIMENSIONS_MAX + 1).collect(), Self::NAME);
         if numbers.len() > Self::DIMENSIONS_MAX {
             let message = format!("{name} cannot have more than {} dimensions", Self::DIMENSIONS_MAX);
             return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
