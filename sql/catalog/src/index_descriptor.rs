@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use types::{Oid, SqlType};
-use vectors::Metric;
 
 use crate::{ColumnId, Deferrable, IndexId, KeyCollation, StoredCodebook, TableDescriptor};
 
@@ -239,17 +238,6 @@ impl IndexDescriptor {
     /// Whether rows have entries in it that are in the order of its keys.
     pub fn has_entries(&self) -> bool {
         matches!(self.method, IndexMethod::Btree | IndexMethod::Hash)
-    }
-
-    /// The distance of a vector index, if codes can estimate it.
-    pub fn vector_metric(&self) -> Option<Metric> {
-        let key = self.columns.first().filter(|_| matches!(self.method, IndexMethod::Hnsw | IndexMethod::Ivfflat))?;
-        match key.operator_class.as_deref() {
-            None | Some("vector_l2_ops" | "halfvec_l2_ops") => Some(Metric::L2),
-            Some("vector_cosine_ops" | "halfvec_cosine_ops") => Some(Metric::Cosine),
-            Some("vector_ip_ops" | "halfvec_ip_ops") => Some(Metric::InnerProduct),
-            Some(_) => None,
-        }
     }
 
     /// Whether queries may find rows by it.

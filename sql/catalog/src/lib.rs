@@ -36,6 +36,7 @@ mod text_search;
 pub mod tuning;
 mod type_descriptor;
 mod user_types;
+pub mod vector_keys;
 mod view_descriptor;
 
 pub use catalog::{Catalog, Descriptor, Difference};

@@ -247,9 +247,9 @@ impl Draft {
     fn check_operator_classes(&self, old: &TableDescriptor, table: &TableDescriptor) -> SqlResult<()> {
         let extensions = functions::Extensions::created_in(&self.catalog);
         for (old_index, index) in old.indexes.iter().zip(&table.indexes) {
-            for (old_key, key) in old_index.columns.iter().zip(&index.columns) {
+            for (at, (old_key, key)) in old_index.columns.iter().zip(&index.columns).enumerate() {
                 if let Some(sql_type) = key.sql_type(table).filter(|new| old_key.sql_type(old) != Some(*new)) {
-                    operator_class(index.method, sql_type, key.operator_class.as_deref(), extensions)?;
+                    operator_class(index.key_method(at), sql_type, key.operator_class.as_deref(), extensions)?;
                 }
             }
         }

@@ -6,11 +6,14 @@ use access::{
     bind, eval,
     rows::{IndexPlan, PartDecoder, TableScanner, yield_point},
 };
-use catalog::{Catalog, IndexDescriptor, StoredCodebook, TableDescriptor};
+use catalog::{
+    Catalog, IndexDescriptor, StoredCodebook, TableDescriptor,
+    vector_keys::{self, Distance},
+};
 use functions::EvalContext;
 use proto::ClusterVersion;
 use sql_error::{SqlError, SqlResult};
-use types::Datum;
+use types::Oid;
 use vectors::{Codebook, KMeans, Reservoir};
 
 use crate::Env;
@@ -42,12 +45,17 @@ pub(crate) fn untrained(
     table: &TableDescriptor,
     index: &IndexDescriptor,
 ) -> Option<Arc<StoredCodebook>> {
-    let metric = index.vector_metric().filter(|_| client.cluster_version() >= ClusterVersion::VECTOR_INDEXES)?;
-    Some(Arc::new(StoredCodebook::new(&Codebook::untrained(metric, dimensions(table, index)?), 0, 0.0)))
+    let (key, distance) = index.vector_key()?;
+    let is_plain = index.columns.len() == 1
+        && matches!(key.sql_type(table)?.oid, Oid::VECTOR | Oid::HALFVEC)
+        && distance != Distance::L1;
+    let needed = if is_plain { ClusterVersion::VECTOR_INDEXES } else { ClusterVersion::MORE_VECTOR_INDEXES };
+    let dimensions = dimensions(table, index).filter(|_| client.cluster_version() >= needed)?;
+    Some(Arc::new(StoredCodebook::new(&Codebook::untrained(distance.metric(), dimensions), 0, 0.0)))
 }
 
 fn dimensions(table: &TableDescriptor, index: &IndexDescriptor) -> Option<usize> {
-    usize::try_from(index.columns.first()?.sql_type(table)?.modifier).ok().filter(|count| *count > 0)
+    vector_keys::point_dimensions(index.columns.last()?.sql_type(table)?)
 }
 
 /// Replaces the codebooks whose keys have other dimensions now. Answers whether there were any; their entries must be written anew.
@@ -91,9 +99,11 @@ impl Sample {
         while let Some(batch) = scanner.next(txn).await? {
             for (_, value) in &batch {
                 yield_point().await?;
-                let key =
-                    plan.only_key(table, decoder.decode(value)?, &eval::Context { session: owner, params: &[] })?;
-                key.iter().filter_map(Datum::as_vector).for_each(|vector| reservoir.offer(vector));
+                let keys =
+                    plan.key_values(table, decoder.decode(value)?, &eval::Context { session: owner, params: &[] })?;
+                if let Some(point) = keys.as_ref().and_then(|keys| vector_keys::point(keys.last()?)) {
+                    reservoir.offer(&point);
+                }
             }
         }
         Ok(Self { index: index.clone(), present, reservoir, threads: env.processors() })

@@ -95,8 +95,8 @@ impl Draft {
     /// An index with the sort keys that its collations call for.
     pub(crate) fn collated(&self, table: &TableDescriptor, mut index: IndexDescriptor) -> SqlResult<IndexDescriptor> {
         let context = resolver::BindContext { catalog: &self.catalog, eval: &self.eval };
-        let (method, excludes) = (index.method, index.excludes());
-        for key in &mut index.columns {
+        let (method, excludes, keys) = (index.method, index.excludes(), index.columns.len());
+        for (at, key) in index.columns.iter_mut().enumerate() {
             let Some(sql_type) = key.sql_type(table) else { continue };
             let value = (Some(key.column), key.expression.as_ref().map(|expression| expression.text.as_str()));
             let found = binder::key_collation(table, value, (sql_type, key.collation.as_deref()), &context)?;
@@ -106,8 +106,11 @@ impl Draft {
                     let what = if excludes { "an exclusion constraint" } else { "an operator class for patterns" };
                     return Err(SqlError::unsupported(format!("a nondeterministic collation in {what}")));
                 }
-                found => found
-                    .filter(|_| matches!(method, IndexMethod::Btree | IndexMethod::Hash) && !excludes && !for_patterns),
+                found => found.filter(|_| {
+                    matches!(method.of_key(at, keys), IndexMethod::Btree | IndexMethod::Hash)
+                        && !excludes
+                        && !for_patterns
+                }),
             };
         }
         Ok(index)

@@ -38,7 +38,7 @@ impl Changes<'_> {
         let detail = format!("Access method \"{}\" stores no entries for these keys.", index.method.name());
         let hint = match index.method {
             IndexMethod::Hnsw | IndexMethod::Ivfflat => {
-                "Searches read every row. Entries need vectors with declared dimensions, another distance than L1, and cluster version 3."
+                "Searches read every row. Entries need declared dimensions, at most 16,000 unless they are sparse, and the newest cluster version."
             }
             _ => {
                 "Use btree for comparisons and order, gist for range types and ltree, or gin for arrays, jsonb and text."

@@ -85,7 +85,16 @@ impl Changes<'_> {
         }
         self.lock_table(&table).await?;
         let mut table = TableDescriptor::clone(&table);
-        let columns = definition.keys.iter().map(|key| self.draft.index_column(&table, definition.method, key));
+        let CreateIndex { method, keys, .. } = definition;
+        if method.is_of_vectors() && keys.len() > 1 {
+            self.store
+                .client()
+                .require_version(proto::ClusterVersion::MORE_VECTOR_INDEXES, "a vector index of several keys")?;
+        }
+        let columns = keys
+            .iter()
+            .enumerate()
+            .map(|(at, key)| self.draft.index_column(&table, method.of_key(at, keys.len()), key));
         let columns = columns.collect::<SqlResult<_>>()?;
         let mut index = self.draft.collated(&table, self.draft.index_of_definition(&table, definition, columns)?)?;
         if index.unique {

@@ -17,10 +17,10 @@ fn number(column: ColumnId) -> Datum {
 }
 
 /// The operator class that a key goes by.
-fn operator_class(index: &IndexDescriptor, column: &IndexColumn, key: Oid) -> Datum {
+fn operator_class(method: catalog::IndexMethod, column: &IndexColumn, key: Oid) -> Datum {
     let class = match &column.operator_class {
-        Some(name) => builtin::operator_class_named(index.method, name),
-        None => builtin::default_operator_class(index.method, key),
+        Some(name) => builtin::operator_class_named(method, name),
+        None => builtin::default_operator_class(method, key),
     };
     oid(class.map_or(Oid::INVALID, |class| class.oid))
 }
@@ -82,7 +82,9 @@ fn add(source: &Source<'_>, table: &TableDescriptor, index: &IndexDescriptor, ro
         array(Oid::OID, 0, keys.iter().map(|(column, key)| collation(source, table, column, *key)).collect())
     });
     rows.work_out("indclass", || {
-        array(Oid::OID, 0, keys.iter().map(|(column, key)| operator_class(index, column, *key)).collect())
+        let classes =
+            keys.iter().enumerate().map(|(at, (column, key))| operator_class(index.key_method(at), column, *key));
+        array(Oid::OID, 0, classes.collect())
     });
     rows.work_out("indoption", || array(Oid::INT2, 0, keys.iter().map(direction).collect()));
     rows.work_out("indexprs", || expressions(source, table, index));

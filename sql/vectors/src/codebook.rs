@@ -147,29 +147,13 @@ impl Codebook {
         points.map(|point| squared_l2(&point, &self.centroid(self.nearest(&point))) / vectors.len() as f32).sum()
     }
 
-    /// The scorer of a query and so many of its best lists, in no order. Whoever asks for all gets the unscored list too.
     /// `None` for a query that cannot be scored, or has other dimensions.
-    pub fn probe(&self, query: &[f32], count: usize) -> Option<(Scorer, Vec<(u16, Probe)>)> {
-        let query = self.metric.prepare(query).filter(|query| query.len() == self.dimensions())?;
-        let by_product = self.metric == Metric::InnerProduct;
+    pub fn query(&self, vector: &[f32]) -> Option<Query<'_>> {
+        let vector = self.metric.prepare(vector).filter(|vector| vector.len() == self.dimensions())?;
         // The mean adds the same to every inner product.
-        let point = if by_product { self.rotation.apply(query) } else { self.project(query) };
-        let score = |(product, squared): (f32, &f32)| if by_product { -product } else { squared - 2.0 * product };
-        let mut lists: Vec<(usize, f32)> =
-            self.products(&point).zip(&self.squared_lengths).map(score).enumerate().collect();
-        if count < lists.len() {
-            lists.select_nth_unstable_by(count, |a, b| a.1.total_cmp(&b.1));
-            lists.truncate(count);
-        }
-        let length = dot(&point, &point).sqrt();
-        // Computed again in floats: the rounding above is in no bound of an error.
-        let probe = |(list, _): (usize, f32)| {
-            let centroid = self.centroid(list);
-            let bias = if by_product { -dot(&point, &centroid) } else { squared_l2(&point, &centroid) };
-            (list as u16, Probe { bias, radius: if by_product { length } else { bias.sqrt() } })
-        };
-        let last = (count >= self.lists()).then_some((Self::UNSCORED_LIST, Probe { bias: 0.0, radius: 0.0 }));
-        Some((Scorer::new(&point), lists.into_iter().map(probe).chain(last).collect()))
+        let point =
+            if self.metric == Metric::InnerProduct { self.rotation.apply(vector) } else { self.project(vector) };
+        Some(Query { codebook: self, scorer: Scorer::new(&point), length: dot(&point, &point).sqrt(), point })
     }
 
     /// The version, the metric, the numbers of dimensions and lists, the mean, the scales and the centroids, little-endian.
@@ -196,5 +180,45 @@ impl Codebook {
             codebook.measure_centroids();
             codebook
         })
+    }
+}
+
+/// What a search looks for, in the space of a codebook's centroids.
+pub struct Query<'c> {
+    codebook: &'c Codebook,
+    point: Vec<f32>,
+    length: f32,
+    pub scorer: Scorer,
+}
+
+impl Query<'_> {
+    /// So many of its best lists, in no order. Whoever asks for all gets the unscored list too.
+    pub fn best_lists(&self, count: usize) -> Vec<u16> {
+        let Codebook { metric, squared_lengths, .. } = self.codebook;
+        let score = |(product, squared): (f32, &f32)| match metric {
+            Metric::InnerProduct => -product,
+            Metric::L2 | Metric::Cosine => squared - 2.0 * product,
+        };
+        let mut lists: Vec<_> =
+            self.codebook.products(&self.point).zip(squared_lengths).map(score).enumerate().collect();
+        let last = (count >= lists.len()).then_some(Codebook::UNSCORED_LIST);
+        if last.is_none() {
+            lists.select_nth_unstable_by(count, |a, b| a.1.total_cmp(&b.1));
+            lists.truncate(count);
+        }
+        lists.into_iter().map(|(list, _)| list as u16).chain(last).collect()
+    }
+
+    /// How the codes of a list are scored. It is computed in floats: the rounding by which lists are chosen is in no bound of an error.
+    pub fn probe(&self, list: u16) -> Probe {
+        if usize::from(list) >= self.codebook.lists() {
+            return Probe { bias: 0.0, radius: 0.0 };
+        }
+        let centroid = self.codebook.centroid(list.into());
+        if self.codebook.metric == Metric::InnerProduct {
+            return Probe { bias: -dot(&self.point, &centroid), radius: self.length };
+        }
+        let bias = squared_l2(&self.point, &centroid);
+        Probe { bias, radius: bias.sqrt() }
     }
 }

@@ -14,13 +14,15 @@ mod codebook;
 pub mod kernels;
 mod rotation;
 mod shortlist;
+mod sketch;
 #[cfg(test)]
 mod tests;
 mod training;
 
 pub use self::{
     code::{Estimate, Probe, Scorer},
-    codebook::{Codebook, Metric},
+    codebook::{Codebook, Metric, Query},
     shortlist::Shortlist,
+    sketch::{SKETCH_DIMENSIONS, sketch},
     training::{KMeans, Reservoir},
 };

@@ -7,7 +7,7 @@ const ROUNDS: usize = 4;
 
 /// SplitMix64. Its sequence is part of the storage format, which a library's generator does not promise to keep.
 #[derive(Debug, Default)]
-pub(crate) struct SplitMix(u64);
+pub(crate) struct SplitMix(pub(crate) u64);
 
 impl SplitMix {
     pub(crate) fn next(&mut self) -> u64 {

@@ -76,8 +76,9 @@ fn a_shortlist_from_a_quarter_of_the_lists_has_the_nearest() {
         let entries: Vec<_> = vectors.iter().map(|vector| codebook.encode(Some(vector))).collect();
         let (mut found, mut listed) = (0, 0);
         for query in &queries {
-            let ((scorer, lists), mut shortlist) = (codebook.probe(query, 10).unwrap(), Shortlist::new(10));
-            for (list, probe) in lists {
+            let (search, mut shortlist) = (codebook.query(query).unwrap(), Shortlist::new(10));
+            for list in search.best_lists(10) {
+                let (scorer, probe) = (&search.scorer, search.probe(list));
                 for (at, (_, code)) in entries.iter().enumerate().filter(|(_, entry)| entry.0 == list) {
                     shortlist.offer(scorer.score(probe, code)[0], || at);
                 }
@@ -102,9 +103,9 @@ fn equal_and_extreme_vectors_are_trained_and_scored() {
         METRICS.into_iter().flat_map(|metric| [0.0, 1e-40, 1e-20, 1.0, 1e16, 3e38].map(|number| (metric, number)))
     {
         let codebook = trained(metric, &vec![vec![number; 5]; 100], 30);
-        let ((list, code), (scorer, lists)) =
-            (codebook.encode(Some(&[-number; 5])), codebook.probe(&[1.0; 5], 30).unwrap());
-        let estimate = scorer.score(lists.iter().find(|probed| probed.0 == list).unwrap().1, &code)[0];
+        let ((list, code), search) = (codebook.encode(Some(&[-number; 5])), codebook.query(&[1.0; 5]).unwrap());
+        assert!(search.best_lists(30).contains(&list));
+        let estimate = search.scorer.score(search.probe(list), &code)[0];
         assert!(estimate.score.is_finite() && estimate.error.is_finite(), "{metric:?} of {number}: {estimate:?}");
     }
 }
@@ -117,4 +118,12 @@ fn any_part_of_a_reservoir_is_uniform() {
         let late = reservoir.vectors[..500].iter().filter(|vector| vector[0] >= 5000.0).count();
         assert!((200..300).contains(&late), "{late}");
     }
+}
+
+#[test]
+fn a_sketch_never_changes() {
+    assert_eq!(crate::sketch(3, &[(0, 2.0), (2, -1.0)]), [2.0, 0.0, -1.0]);
+    let sketch = crate::sketch(1 << 20, &[(0, 2.0)]);
+    let placed: Vec<_> = sketch.into_iter().enumerate().filter(|(_, number)| *number != 0.0).collect();
+    assert_eq!(placed, [(727, -2.0)]);
 }

@@ -123,7 +123,7 @@ fn no_method(name: &str) -> SqlError {
 /// 0A000 for what a kind of index cannot do.
 fn refuse_what_lacks(method: IndexMethod, create: &RawIndex) -> SqlResult<()> {
     let ordered = method == IndexMethod::Btree;
-    let several = !matches!(method, IndexMethod::Hash | IndexMethod::Spgist | IndexMethod::Hnsw | IndexMethod::Ivfflat);
+    let several = !matches!(method, IndexMethod::Hash | IndexMethod::Spgist);
     let includes = matches!(method, IndexMethod::Btree | IndexMethod::Gist | IndexMethod::Spgist);
     let lacking = [
         (create.unique && !ordered, "unique indexes"),

@@ -90,7 +90,7 @@ impl Paths {
         let open = considered.iter().enumerate().filter(|(at, _)| !is_served(*at));
         let searches = open.filter_map(|(_, conjunct)| searcher.search(conjunct)).collect();
         let ordered = best_ordered(indexed.table, all);
-        let nearest = Nearest::of(indexed, conjuncts, order).filter(|_| ordered.is_empty()).map(Box::new);
+        let nearest = Nearest::of(indexed, conjuncts, &predicates, order).filter(|_| ordered.is_empty()).map(Box::new);
         Self { table: Arc::clone(indexed.table), narrowing, searches, ordered, nearest }
     }
 

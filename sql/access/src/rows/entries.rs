@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use ahash::AHashSet;
 use bytes::Bytes;
-use catalog::{ColumnId, IndexDescriptor, IndexId, TableDescriptor, key, row::RowDecoder};
+use catalog::{ColumnId, IndexDescriptor, IndexId, TableDescriptor, key, row::RowDecoder, vector_keys};
 use functions::inverted::Terms;
 use plan::Expr;
 use sql_error::{SqlError, SqlResult};
@@ -194,18 +194,22 @@ impl IndexPlan {
         self.predicate.as_ref().map_or(Ok(true), |predicate| context.condition(predicate, row))
     }
 
-    /// The row's value in an index of one key; `None` when a partial index leaves the row out.
-    pub fn only_key(
+    /// The row's value for each key; `None` when a partial index leaves the row out.
+    pub fn key_values(
         &self,
         table: &TableDescriptor,
         row: &[Datum],
         context: &eval::Context<'_>,
-    ) -> SqlResult<Option<Datum>> {
+    ) -> SqlResult<Option<Vec<Datum>>> {
         if !self.covers(row, context)? {
             return Ok(None);
         }
-        let of_column = || Some(row[table.position(self.index.columns.first()?.column)?].clone());
-        Ok(self.computed(row, context)?.pop().or_else(of_column))
+        let mut computed = self.computed(row, context)?.into_iter();
+        let values = self.index.columns.iter().map(|key| match key.expression {
+            Some(_) => computed.next(),
+            None => table.position(key.column).map(|at| row[at].clone()),
+        });
+        values.collect::<Option<_>>().map(Some).ok_or_else(|| SqlError::internal("key column is missing"))
     }
 
     /// The terms of each key that has some, by its position.
@@ -253,12 +257,14 @@ impl IndexPlan {
         context: &eval::Context<'_>,
     ) -> SqlResult<Option<Entry>> {
         if let Some(stored) = &self.index.codebook {
-            let (codebook, Some(value)) = (stored.get()?, self.only_key(table, row, context)?) else { return Ok(None) };
-            if value.as_vector().is_some_and(|vector| vector.len() != codebook.dimensions()) {
-                return Err(SqlError::internal("a vector has other dimensions than its index"));
-            }
-            let (list, code) = codebook.encode(value.as_vector());
-            let key = key::code_key(table, self.index.id, (list, &code), row_key).into();
+            let (codebook, values) = (stored.get()?, self.key_values(table, row, context)?);
+            let Some((vector, ordinary)) = values.as_deref().and_then(<[_]>::split_last) else { return Ok(None) };
+            let point = vector_keys::point(vector);
+            let lists = key::VectorLists::of(table, &self.index, ordinary)?
+                .filter(|_| point.as_ref().is_none_or(|point| point.len() == codebook.dimensions()))
+                .ok_or_else(|| SqlError::internal("a row does not fit the keys of its vector index"))?;
+            let (list, code) = codebook.encode(point.as_deref());
+            let key = lists.entry((list, &code), row_key).into();
             return Ok(Some(Entry { index: self.index.id, key, unique: false }));
         }
         if !self.covers(row, context)? {

@@ -2,6 +2,7 @@
 //!
 //! * A row, an entry of an index: storage id (u32) · index id (u32) · columns. Index 1 holds the rows, index 0 [`forwarding`] keys.
 //! * An entry of an inverted index: storage id (u32) · index id (u32) · number of the key (u8) · term · columns of the row's key.
+//! * An entry of a vector index: storage id (u32) · index id (u32) · its ordinary columns · list (u16) · code · columns of the row's key.
 //! * A row of a table spread by hash: colocation group (u32) · slot (u16) · storage id (u32) · index id (u32) · columns.
 //!   So is an entry of an index that [lies with the rows](slots_of).
 //! * A value that is stored out of line: its row's key with the highest index id in place of 1 · id of the value (u64).
@@ -34,7 +35,7 @@ pub use border::{border_values, without_values};
 pub use bounds::prefix_bounds;
 pub use covering::Covering;
 use sql_error::{SqlError, SqlResult, SqlState};
-pub use terms::{code_key, list_span, term_key, term_span, terms_prefix, terms_span};
+pub use terms::{VectorLists, term_key, term_span, terms_prefix, terms_span};
 use types::{Datum, SqlType, collation::Collator, ordered};
 
 use crate::{

@@ -1,9 +1,13 @@
 //! Keys of the entries of inverted indexes and vector indexes. The value of such an entry is the row's key, as in any index.
 
-use types::ordered::write_bytes;
+use sql_error::{SqlError, SqlResult};
+use types::{
+    Datum,
+    ordered::{self, Fit, write_bytes},
+};
 
-use super::{KeySpan, append_row, own_prefix, span_of};
-use crate::{IndexId, TableDescriptor};
+use super::{KeySpan, append_row, own_prefix, span_of, write_column};
+use crate::{IndexDescriptor, IndexId, TableDescriptor};
 
 /// Bytes that end a term.
 const TERM_END: usize = 2;
@@ -35,23 +39,50 @@ pub fn terms_span(prefix: &[u8], start: &[u8]) -> KeySpan {
     span_of(key)
 }
 
-/// The entry of a row in a vector index. Its code follows the start of its [list](list_span).
-pub fn code_key(table: &TableDescriptor, index: IndexId, (list, code): (u16, &[u8]), primary_key: &[u8]) -> Vec<u8> {
-    let mut key = list_prefix(table, index, list);
-    key.extend_from_slice(code);
-    append_row(&mut key, primary_key);
-    key
-}
+/// The lists of a vector index for one value of each of its ordinary keys.
+#[derive(Clone, Debug)]
+pub struct VectorLists(Vec<u8>);
 
-/// The entries of one list of a vector index.
-pub fn list_span(table: &TableDescriptor, index: IndexId, list: u16) -> KeySpan {
-    span_of(list_prefix(table, index, list))
-}
+impl VectorLists {
+    /// `None` if a value is outside its key's type, so that no row has it.
+    pub fn of(table: &TableDescriptor, index: &IndexDescriptor, values: &[Datum]) -> SqlResult<Option<Self>> {
+        assert_eq!(values.len() + 1, index.columns.len(), "each key before the vector has a value");
+        let mut prefix = own_prefix(table.storage_id, index.id);
+        for (column, value) in index.columns.iter().zip(values) {
+            let sql_type = column.sql_type(table).ok_or_else(|| SqlError::internal("key column is missing"))?;
+            if ordered::fit(sql_type, value) != Fit::Within {
+                return Ok(None);
+            }
+            write_column(column, sql_type, value, &mut prefix)?;
+        }
+        Ok(Some(Self(prefix)))
+    }
 
-fn list_prefix(table: &TableDescriptor, index: IndexId, list: u16) -> Vec<u8> {
-    let mut prefix = own_prefix(table.storage_id, index);
-    prefix.extend_from_slice(&list.to_be_bytes());
-    prefix
+    /// The entry of a row.
+    pub fn entry(self, (list, code): (u16, &[u8]), primary_key: &[u8]) -> Vec<u8> {
+        let mut key = [&self.0[..], &list.to_be_bytes(), code].concat();
+        append_row(&mut key, primary_key);
+        key
+    }
+
+    /// Where the code begins in an entry.
+    pub fn code_offset(&self) -> usize {
+        self.0.len() + size_of::<u16>()
+    }
+
+    /// The list of an entry, and what begins with its code.
+    pub fn read<'k>(&self, entry: &'k [u8]) -> Option<(u16, &'k [u8])> {
+        let (list, rest) = entry.get(self.0.len()..)?.split_first_chunk()?;
+        Some((u16::from_be_bytes(*list), rest))
+    }
+
+    pub fn span(&self) -> KeySpan {
+        span_of(self.0.clone())
+    }
+
+    pub fn list_span(&self, list: u16) -> KeySpan {
+        span_of([&self.0[..], &list.to_be_bytes()].concat())
+    }
 }
 
 fn with_term(prefix: &[u8], term: &[u8]) -> Vec<u8> {

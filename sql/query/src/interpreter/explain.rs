@@ -111,7 +111,7 @@ fn table(read: &TableRead, context: &eval::Context<'_>) -> Option<Note> {
     let mut note = match read.own.path(&read.goal, context) {
         _ if let Some(nearest) = &paths.nearest => {
             let distance = deparse_all(std::slice::from_ref(&read.goal.order.first()?.expr), &read.columns);
-            index_note(table, &[nearest.index(context)?.0.id]).detail(format!("Order By: {distance}"))
+            index_note(table, &[nearest.index(context)?.id]).detail(format!("Order By: {distance}"))
         }
         Ok(None) => return None,
         Ok(Some(path)) => path_note(table, &path).index_only(path.covering(table, &read.scan.positions).is_some()),

@@ -52,31 +52,31 @@ impl NearestRead<'_> {
 
     async fn of_frame(self, frame: &Frame, wanted: usize) -> Attempt<Rows> {
         let (context, reader) = (self.run.context(frame), self.run.reader()?);
-        let (index, open) = self.nearest.index(&context).ok_or(Stop::TooMany)?;
-        let search = self.nearest.search(index, &context)?;
+        let search = self.nearest.search(&context)?.ok_or(Stop::TooMany)?;
         let is_bounded = search.is_bounded()?;
         if wanted > search.depth_max() && !is_bounded {
             return Err(Stop::TooMany);
         }
-        let counted = Counted::index(&self.leaf.table, index.id);
+        let counted = Counted::index(&self.leaf.table, search.index.id);
         counted.add(self.run.session, RelationUse::Scans, 1);
         // Under a filter, some more rows make up for the errors of the estimates. Without one, the ranking has added those.
-        let enough = wanted.saturating_add(wanted.div_ceil(4));
-        let (mut depth, mut count) = (wanted.min(search.depth_max()), usize::MAX);
-        if !open.is_empty() {
-            let (likely, least) = self.shares(frame, &open, reader.has_peers());
-            depth = ((DEPTH_MARGIN * wanted as f64 / least) as usize).min(search.depth_max());
-            count = ((2.0 * wanted as f64 / likely) as usize).min(wanted.saturating_mul(FIRST_FETCH_FACTOR));
+        let sorted_rows = wanted.saturating_mul(search.oversampling);
+        let enough = sorted_rows.saturating_add(sorted_rows.div_ceil(4));
+        let (mut depth, mut count) = (sorted_rows.min(search.depth_max()), usize::MAX);
+        if !search.open.is_empty() {
+            let (likely, least) = self.shares(frame, &search.open, reader.has_peers());
+            depth = ((DEPTH_MARGIN * sorted_rows as f64 / least) as usize).min(search.depth_max());
+            count = ((2.0 * sorted_rows as f64 / likely) as usize).min(sorted_rows.saturating_mul(FIRST_FETCH_FACTOR));
         }
         let (mut rows, mut fetched) = (Vec::new(), AHashSet::new());
         loop {
             let mut candidates = search.candidates(reader, depth).await.map_err(Stop::Read)?.ok_or(Stop::TooMany)?;
+            counted.add(self.run.session, RelationUse::RowsRead, candidates.entries_read);
             candidates.keys.retain(|key| !fetched.contains(key));
             let mut keys = candidates.keys.into_iter();
             while rows.len() < enough && !keys.as_slice().is_empty() {
                 let next: Vec<_> = keys.by_ref().take(count).collect();
                 fetched.extend(next.iter().cloned());
-                counted.add(self.run.session, RelationUse::RowsRead, next.len());
                 rows.extend(self.run.by_keys(self.read, self.leaf, frame, next).await?);
                 count = next_fetch(fetched.len(), rows.len(), enough, reader.has_peers());
             }
