@@ -1,6 +1,11 @@
 """The vectors of the benchmark: 384 dimensions, of length 1, in a random order."""
 
+import gzip
 import os
+import re
+import subprocess
+import tempfile
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -43,12 +48,36 @@ def wordnet_texts() -> list[str]:
     return sorted(texts - {""})
 
 
+def prose_texts() -> list[str]:
+    """Sentences of the Free On-line Dictionary of Computing, the Jargon File and the fortune files, as Debian has them."""
+    # Unpacked and not installed, since the dictionaries would bring a server along.
+    with tempfile.TemporaryDirectory() as folder:
+        subprocess.run(["apt-get", "download", "-qq", "dict-foldoc", "dict-jargon", "fortunes", "fortunes-min"], cwd=folder, check=True)
+        for package in Path(folder).glob("*.deb"):
+            subprocess.run(["dpkg-deb", "--extract", package, folder], check=True)
+        sources = [gzip.decompress(path.read_bytes()) for path in Path(folder).rglob("*.dict.dz")]
+        sources += [path.read_bytes() for path in Path(folder).rglob("*.u8")]
+    parts = (part for source in sources for part in re.split(r"[.?!;]\s|\n[\s%]*\n", source.decode(errors="replace")))
+    words = (re.findall(r"[a-z']+", part.lower()) for part in parts)
+    return sorted({" ".join(own[:20]) for own in words if len(own) >= 4})
+
+
 def embeddings(count: int) -> Matrix:
-    """Of those texts, by a small sentence model. They take minutes to compute, so they are kept."""
-    kept = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache"), "sharddb", f"embeddings-{count}.npy")
+    """The data that the benchmark is judged on."""
+    return embedded("embeddings", wordnet_texts, count)
+
+
+def prose(count: int) -> Matrix:
+    """The data that the default effort is chosen on."""
+    return embedded("prose", prose_texts, count)
+
+
+def embedded(name: str, read: Callable[[], list[str]], count: int) -> Matrix:
+    """Texts by a small sentence model. They take minutes to compute, so they are kept."""
+    kept = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache"), "sharddb", f"{name}-{count}.npy")
     if kept.exists():
         return np.load(kept)
-    tokenizer, texts = Tokenizer.from_file(hf_hub_download(MODEL, "tokenizer.json")), wordnet_texts()
+    tokenizer, texts = Tokenizer.from_file(hf_hub_download(MODEL, "tokenizer.json")), read()
     one_thread = onnxruntime.SessionOptions()
     one_thread.intra_op_num_threads = 1
     model = onnxruntime.InferenceSession(hf_hub_download(MODEL, "onnx/model_quantized.onnx"), one_thread)

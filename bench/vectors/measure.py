@@ -2,6 +2,8 @@
 
 compare: recall, queries a second, build time and size of an hnsw index on one node, beside pgvector at the same recall.
 changes: recall and round trips at a gateway of three nodes, with an index that was made before its rows.
+tenants: recall and entries read at such a gateway, with an index that begins with one of 1,000 tenants.
+effort:  the recall at each hnsw.ef_search, by which the default is chosen: --steps effort --datasets prose --rows 80000
 """
 
 import argparse
@@ -17,9 +19,10 @@ from datasets import DIMENSIONS, Matrix
 from pgvector.psycopg import register_vector
 from servers import Node, Server, cluster, eventually, postgresql
 
-QUERIES, NEIGHBOURS, ROUNDS = 500, 10, 3
+QUERIES, NEIGHBOURS, ROUNDS, TENANTS = 500, 10, 3, 1000
 EF_SEARCH = [10, 15, 20, 30, 40, 50, 60, 80, 100, 130, 160, 200, 300, 400, 600, 1000]
 INDEX = "CREATE INDEX nearest ON items USING hnsw (embedding vector_cosine_ops)"
+READ = "(SELECT idx_tup_read FROM pg_stat_user_indexes WHERE indexrelname = 'nearest')"
 # The graph is built in memory, on all processors.
 POSTGRESQL = "-c shared_buffers=4GB -c maintenance_work_mem=4GB -c max_wal_size=8GB -c max_parallel_maintenance_workers=7"
 
@@ -41,11 +44,11 @@ class Items:
     def number(self, expression: str) -> int:
         return int(self.connection.execute(f"SELECT {expression}".encode()).fetchall()[0][0])
 
-    def load(self, vectors: Matrix, ids: range) -> None:
+    def load(self, vectors: Matrix, ids: range, labels: list[int] | None = None) -> None:
         with self.connection.cursor().copy("COPY items FROM STDIN (FORMAT binary)") as copy:
             copy.set_types(["int4", "int4", "vector"])
             for at in ids:
-                copy.write_row((at, at % 100, vectors[at]))
+                copy.write_row((at, labels[at] if labels else at % 100, vectors[at]))
 
     def search(self, query: Matrix, condition: str = "") -> set[int]:
         text = f"SELECT id FROM items {condition} ORDER BY embedding <=> %b LIMIT {NEIGHBOURS}"
@@ -132,12 +135,45 @@ def changes(vectors: Matrix, queries: Matrix) -> Iterator[Check]:
         yield measured("half replaced", range(third, 3 * third))
 
 
+def tenants(vectors: Matrix, queries: Matrix) -> Iterator[Check]:
+    """The tenant of rank n has 1/n of the first one's rows."""
+    weights = 1 / np.arange(1, TENANTS + 1)
+    ends = np.rint(np.cumsum(weights) / weights.sum() * len(vectors)).astype(int).tolist()
+    owned = [range(start, end) for start, end in zip([0, *ends[:-1]], ends, strict=True)]
+    with cluster(3, cache_mb=512) as nodes:
+        nodes.append(Node(nodes[0].folder.with_name("gateway"), nodes[0], ["--role", "gateway"]))
+        items = Items(nodes[-1], "WITH (shards = 3)")
+        items.load(vectors, range(len(vectors)), [tenant for tenant, ids in enumerate(owned) for _ in ids])
+        items.run(f"ANALYZE items; {INDEX.replace('(', '(label, ')}")
+        for tenant in [0, 1, 4, 9, 99, 999]:
+            ids, found, most = owned[tenant], [], 0
+            for query in queries[:200]:
+                before = items.number(READ)
+                found.append(items.search(query, f"WHERE label = {tenant}"))
+                most = max(most, items.number(READ) - before)
+            share, read = recall(found, exact(vectors, ids, queries[:200])), most / len(ids)
+            yield f"a tenant of {len(ids)} rows: recall {share:.3f}; reads at most {read:.2f} times its rows", share >= 0.95 and read <= 3
+
+
+def effort(vectors: Matrix, queries: Matrix) -> Iterator[Check]:
+    ids = range(len(vectors))
+    truth = exact(vectors, ids, queries)
+    with cluster(1, cache_mb=None) as (node,):
+        items = Items(node)
+        items.load(vectors, ids)
+        items.run(INDEX)
+        for setting in range(20, 61, 5):
+            items.run(f"SET hnsw.ef_search = {setting}")
+            share = recall([items.search(query) for query in queries], truth)
+            yield f"recall {share:.3f} at ef_search {setting}", share >= 0.95 or setting < 40
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    steps = {step.__name__: step for step in (compare, changes)}
-    sources = {source.__name__: source for source in (datasets.embeddings, datasets.clustered)}
-    parser.add_argument("--steps", nargs="+", choices=steps, default=list(steps))
-    parser.add_argument("--datasets", nargs="+", choices=sources, default=list(sources))
+    steps = {step.__name__: step for step in (compare, changes, tenants, effort)}
+    sources = {source.__name__: source for source in (datasets.embeddings, datasets.clustered, datasets.prose)}
+    parser.add_argument("--steps", nargs="+", choices=steps, default=["compare", "changes", "tenants"])
+    parser.add_argument("--datasets", nargs="+", choices=sources, default=["embeddings", "clustered"])
     parser.add_argument("--rows", type=int, default=200_000)
     arguments, misses = parser.parse_args(), 0
     # The servers' logs go to standard error.
