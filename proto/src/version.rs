@@ -167,6 +167,9 @@ impl ClusterVersion {
     /// Entries of vector indexes that begin with ordinary columns, or are of bits, sparse vectors or the L1 distance.
     pub const MORE_VECTOR_INDEXES: Self = Self(4);
 
+    /// Slots with the plugins wal2json and test_decoding, for which every table of a database is journaled.
+    pub const TEXT_PLUGINS: Self = Self(4);
+
     /// The version in a message. A binary from before cluster versions sends none, which reads as 0.
     pub fn from_wire(number: u32) -> Self {
         Self(number).max(Self::OLDEST)

@@ -142,7 +142,12 @@ impl Engine {
         }));
         drop_left_behind(&engine).await?;
         let own = process_ids_of(client.node()) >> SESSION_BITS;
-        replication::slots::remove_temporary(&client, |session| session >> SESSION_BITS == own).await?;
+        let removed = replication::slots::remove_temporary(&client, |session| session >> SESSION_BITS == own).await?;
+        if !removed.is_empty() {
+            // It may wait for DDL, and a start must not.
+            let engine = engine.clone();
+            tokio::spawn(async move { crate::session::end_feeds(&engine, &removed, proto::TxnId::default()).await });
+        }
         Ok(engine)
     }
 

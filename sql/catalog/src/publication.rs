@@ -130,9 +130,20 @@ fn leaves<'c>(
     found
 }
 
-/// Whether any publication sends a table's changes.
+/// Whether a slot sends every table of the database.
+fn has_whole_feed(catalog: &Catalog) -> bool {
+    catalog.database().is_some_and(|database| !database.whole_feeds.is_empty())
+}
+
+/// Whether a table could be published.
+pub fn publishes_any(catalog: &Catalog) -> bool {
+    !catalog.publications().is_empty() || has_whole_feed(catalog)
+}
+
+/// Whether any publication sends a table's changes, or a slot that needs none.
 pub fn is_published(table: &Arc<TableDescriptor>, catalog: &Catalog) -> bool {
-    catalog.publications().iter().any(|publication| publication.publishing(table, catalog).is_some())
+    (has_whole_feed(catalog) && is_publishable(table, catalog) && !table.family.is_partitioned())
+        || catalog.publications().iter().any(|publication| publication.publishing(table, catalog).is_some())
 }
 
 /// Whether a table must be journaled by the time that it is published.
@@ -147,12 +158,20 @@ pub fn unjournaled(catalog: &Catalog) -> Vec<Oid> {
     lacking.filter(|table| is_published(table, catalog)).map(|table| table.oid).collect()
 }
 
+/// Whether a change of the catalog may concern tables that it does not touch. A new whole feed does not count: whoever makes its
+/// slot has them journaled afterwards, a few at a time.
+fn changes_any_table(before: &Catalog, after: &Catalog) -> bool {
+    before.publications() != after.publications() || (has_whole_feed(before) && !has_whole_feed(after))
+}
+
 /// The tables with rows that a change of the catalog may have put into a publication or taken out.
 fn concerned<'c>(before: &'c Catalog, after: &'c Catalog) -> impl Iterator<Item = &'c Arc<TableDescriptor>> {
-    let changed = match (before.publications(), after.publications()) {
-        ([], []) => Vec::new(),
-        (old, new) if old != new => after.objects().filter_map(as_table).collect(),
-        _ => before.differences(after).into_iter().filter_map(|difference| as_table(difference.new?)).collect(),
+    let changed = if changes_any_table(before, after) {
+        after.objects().filter_map(as_table).collect()
+    } else if publishes_any(after) {
+        before.differences(after).into_iter().filter_map(|difference| as_table(difference.new?)).collect()
+    } else {
+        Vec::new()
     };
     leaves(changed, after).into_values()
 }
@@ -167,9 +186,16 @@ pub fn newly_published<'c>(before: &'c Catalog, after: &'c Catalog) -> Vec<&'c A
     lacking.filter(|table| is_published(table, after) && !was_published(table, before)).collect()
 }
 
+/// Whether a change of the catalog leaves a published table without the journal that it must have. Two transactions can, which do
+/// not see each other: one publishes, and the other makes a table or takes it out of its last publication.
+pub fn lacks_journal(before: &Catalog, after: &Catalog) -> bool {
+    let mut lacking = concerned(before, after).filter(|table| !table.journaled && is_published(table, after));
+    lacking.any(|table| before.table(table.oid).is_none_or(|old| old.journaled || !is_published(old, before)))
+}
+
 /// The journaled tables that a change of the catalog leaves without a publication. Others may be about to get one.
 pub fn no_longer_published<'c>(before: &'c Catalog, after: &'c Catalog) -> Vec<&'c Arc<TableDescriptor>> {
-    let has_changed = before.publications() != after.publications();
+    let has_changed = changes_any_table(before, after);
     let needless = concerned(before, after).filter(|table| table.journaled && !is_published(table, after));
     needless.filter(|table| has_changed || was_published(table, before)).collect()
 }

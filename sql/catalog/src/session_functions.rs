@@ -79,6 +79,7 @@ static BY_NAME: LazyLock<HashMap<String, Vec<Arc<RoutineDescriptor>>>> = LazyLoc
     for function in of_values
         .chain(of_objects)
         .chain(of_replication())
+        .chain(SLOT_READERS.map(slot_reader))
         .chain(of_text_search())
         .chain(of_the_server())
         .chain([check_functions::sharddb_check(), get_acl(), sequence_data()])
@@ -207,6 +208,21 @@ fn of_replication() -> [RoutineDescriptor; 3] {
     let columns = [("relid", Oid::OID), ("attrs", Oid(22)), ("qual", Oid::TEXT)];
     let tables = of_records(("pg_get_publication_tables", 6119), &[("pubname", Oid::TEXT)], &columns);
     [create, advance, RoutineDescriptor { returns_set: true, rows: 1000.0, volatility: Volatility::Stable, ..tables }]
+}
+
+const SLOT_READERS: [(&str, u32, Oid); 4] = [
+    ("pg_logical_slot_get_changes", 3782, Oid::TEXT),
+    ("pg_logical_slot_get_binary_changes", 3783, Oid::BYTEA),
+    ("pg_logical_slot_peek_changes", 3784, Oid::TEXT),
+    ("pg_logical_slot_peek_binary_changes", 3785, Oid::BYTEA),
+];
+
+fn slot_reader((name, oid, data): (&str, u32, Oid)) -> RoutineDescriptor {
+    let inputs =
+        [("slot_name", Oid::NAME), ("upto_lsn", Oid::PG_LSN), ("upto_nchanges", Oid::INT4), ("options", TEXTS)];
+    let mut reader = of_records((name, oid), &inputs, &[("lsn", Oid::PG_LSN), ("xid", Oid::XID), ("data", data)]);
+    (reader.arguments[3].mode, reader.arguments[3].default) = (ArgumentMode::Variadic, Some("'{}'::text[]".to_owned()));
+    RoutineDescriptor { returns_set: true, strict: false, cost: 1000.0, rows: 1000.0, ..reader }
 }
 
 pub(crate) fn of_records(

@@ -79,10 +79,9 @@ impl Store {
     pub(crate) async fn rebase_for_good(&self, txn: &mut kv::Txn, own: &Arc<Snapshot>) -> SqlResult<Arc<Snapshot>> {
         self.lock_version(txn, WaitPolicy::Block, 0).await?;
         let own = self.catalog().rebase(own).await?.ok_or_else(changed_concurrently)?;
-        // One transaction has made a publication, and the other a table that falls under it.
         let has_journals = self.client().cluster_version() >= ClusterVersion::JOURNALS
             && catalog::publication::needs_journals(&own.catalog);
-        if has_journals && !catalog::publication::newly_published(&own.committed().catalog, &own.catalog).is_empty() {
+        if has_journals && catalog::publication::lacks_journal(&own.committed().catalog, &own.catalog) {
             return Err(changed_concurrently());
         }
         Ok(own)

@@ -24,6 +24,44 @@ pub struct Slot {
     /// cluster version 2 that has not been read since.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub journal_from: Option<u64>,
+    #[serde(default, skip_serializing_if = "Plugin::is_pgoutput")]
+    pub plugin: Plugin,
+    /// Its number among the [whole feeds](catalog::DatabaseDescriptor::whole_feeds) of its database, unless it sends publications.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub whole_feed: Option<u64>,
+}
+
+/// The output plugin of a slot, which gives its changes their format.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Plugin {
+    #[default]
+    Pgoutput,
+    TestDecoding,
+    Wal2json,
+}
+
+impl Plugin {
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Pgoutput => "pgoutput",
+            Self::TestDecoding => "test_decoding",
+            Self::Wal2json => "wal2json",
+        }
+    }
+
+    pub fn named(name: &str) -> sql_error::SqlResult<Self> {
+        [Self::Pgoutput, Self::TestDecoding, Self::Wal2json].into_iter().find(|known| known.name() == name).ok_or_else(
+            || {
+                sql_error::SqlError::unsupported(format!("the output plugin \"{name}\""))
+                    .with_hint("Use pgoutput, test_decoding or wal2json.")
+            },
+        )
+    }
+
+    /// The others write text, and send every table.
+    pub fn is_pgoutput(&self) -> bool {
+        *self == Self::Pgoutput
+    }
 }
 
 impl Record for Slot {

@@ -20,7 +20,7 @@ use crate::{
     codec::Stored,
     jobs::{Job, JobState, RestoreTarget, Task},
     prepared_catalog::CatalogChange,
-    replication::{Origin, Slot},
+    replication::{Origin, Plugin, Slot},
     undeleted::UndeletedRows,
 };
 
@@ -36,7 +36,7 @@ fn registry() -> Registry {
         ArgumentMode CastMethod CheckOption DdlEvent Deferrable ReferentialAction ConstraintKind DefaultScope Identity IndexMethod
         IndexState Verification Language Parallel RangeValue PartitionBound PartitionStrategy PolicyCommand ReplicaIdentity RoutineKind
         Sharding SystemObject Template TriggerEnabled TriggerEvent TriggerTiming TypeKind Volatility Stored CatalogChange
-        JobState RestoreTarget Task catalog::TemporalKey
+        JobState RestoreTarget Task Plugin catalog::TemporalKey
     );
     trace!(Job Slot Origin UndeletedRows);
     tracer.registry().expect("every stored enum is listed above")

@@ -32,7 +32,9 @@ fn is_enabled(changes: &Changes<'_>) -> bool {
 /// The end of every DDL statement.
 pub(crate) async fn finish(changes: &mut Changes<'_>) -> SqlResult<()> {
     let before = Arc::clone(&changes.base.catalog);
-    if !is_enabled(changes) || (before.publications().is_empty() && changes.draft.catalog.publications().is_empty()) {
+    if !is_enabled(changes)
+        || !(publication::publishes_any(&before) || publication::publishes_any(&changes.draft.catalog))
+    {
         return Ok(());
     }
     let after = changes.draft.catalog.clone();
@@ -49,7 +51,7 @@ pub(crate) async fn finish(changes: &mut Changes<'_>) -> SqlResult<()> {
         set_journaled(changes, table, false)?;
     }
     // Earlier statements have told the journal nothing if there was no publication.
-    let known = if before.publications().is_empty() { &changes.base.committed().catalog } else { &before };
+    let known = if publication::publishes_any(&before) { &before } else { &changes.base.committed().catalog };
     let step = catalog_step(known, &changes.draft.catalog)?;
     if step != CatalogStep::default() {
         let mut journal = journal_of(changes.txn.kv, changes.draft.actor.database, &changes.draft.eval);
@@ -75,7 +77,11 @@ fn catalog_step(before: &Catalog, after: &Catalog) -> SqlResult<CatalogStep> {
         Descriptor::Table(table) if publication::is_publishable(table, catalog) => {
             Some(Descriptor::Table(Arc::new(TableDescriptor { statistics: None, ..TableDescriptor::clone(table) })))
         }
-        object @ (Descriptor::Database(_) | Descriptor::Schema(_) | Descriptor::Type(_)) => Some(object.clone()),
+        Descriptor::Database(database) => Some(Descriptor::Database(Arc::new(DatabaseDescriptor {
+            whole_feeds: Vec::new(),
+            ..DatabaseDescriptor::clone(database)
+        }))),
+        object @ (Descriptor::Schema(_) | Descriptor::Type(_)) => Some(object.clone()),
         _ => None,
     };
     let mut step = CatalogStep::default();
@@ -125,38 +131,61 @@ pub struct Requester {
     pub txn: TxnId,
 }
 
-/// Sees to it that every table which is or will be published in a database is journaled.
+/// Sees to it that every table which is or will be published in a database is journaled. With the number of a
+/// [whole feed](DatabaseDescriptor::whole_feeds) that is every table, until [`end_whole_feed`].
 #[boxed::future]
-pub async fn journal_for_slot(env: &dyn Env, requester: Requester) -> SqlResult<()> {
+pub async fn journal_for_slot(env: &dyn Env, requester: Requester, whole_feed: Option<u64>) -> SqlResult<()> {
+    let note_slot = |database: &mut DatabaseDescriptor| {
+        database.has_had_slot = true;
+        let new = whole_feed.filter(|feed| !database.whole_feeds.contains(feed));
+        database.whole_feeds.extend(new);
+    };
+    let tables = change_database(env, requester, &note_slot).await?;
+    journal_ahead(env, requester, tables).await
+}
+
+/// After the last one, only the tables of publications stay journaled.
+#[boxed::future]
+pub async fn end_whole_feed(env: &dyn Env, requester: Requester, feed: u64) -> SqlResult<()> {
+    change_database(env, requester, &|database| database.whole_feeds.retain(|known| *known != feed)).await.map(drop)
+}
+
+/// Commits a change that may be repeated, unless it changes nothing. Answers the published tables that lack a journal then.
+async fn change_database(
+    env: &dyn Env,
+    requester: Requester,
+    edit: &(dyn Fn(&mut DatabaseDescriptor) + Sync),
+) -> SqlResult<Vec<Oid>> {
     let mut failures = 0;
     loop {
         let mut change = beside(env, requester);
         let mut changes = change.begin().await?;
         changes.draft.actor.lock_timeout_ms = requester.lock_timeout_ms;
-        if publication::needs_journals(&changes.draft.catalog) {
+        let known = changes.draft.catalog.database().ok_or_else(|| SqlError::internal("a slot without a database"))?;
+        let mut database = DatabaseDescriptor::clone(known);
+        edit(&mut database);
+        if database == **known {
             let tables = publication::unjournaled(&changes.draft.catalog);
             drop(changes);
             change.kv.rollback().await;
-            return journal_ahead(env, requester, tables).await;
+            return Ok(tables);
         }
-        let noted = match note_slot(changes).await {
+        let stored = match store_database(changes, database).await {
             Ok(()) => change.commit().await,
             failed => failed,
         };
-        match noted {
+        match stored {
             Err(error) if error.state() == SqlState::SerializationFailure && failures < ATTEMPTS_MAX => failures += 1,
-            noted => noted?,
+            stored => stored?,
         }
     }
 }
 
-async fn note_slot(mut changes: Changes<'_>) -> SqlResult<()> {
+async fn store_database(mut changes: Changes<'_>, database: DatabaseDescriptor) -> SqlResult<()> {
     // It may have published a table, which nobody can journal before it commits.
     if let Some((gid, _)) = changes.prepared.first() {
         return Err(catalog_store::prepared_transactions::not_available("pg_publication", gid));
     }
-    let database = changes.draft.catalog.database().ok_or_else(|| SqlError::internal("a slot without a database"))?;
-    let database = DatabaseDescriptor { has_had_slot: true, ..DatabaseDescriptor::clone(database) };
     changes.put(Descriptor::Database(Arc::new(database)))?;
     changes.finish().await
 }

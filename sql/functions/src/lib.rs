@@ -84,7 +84,7 @@ pub use system::{
     index_key_text, is_one_row, keywords, large_object_acl, large_object_privilege, name_fields, object_name, own_body,
     partition_keys, partition_operands, record_assign, record_field, record_is_null, record_project,
     relations_of_derived, resolve_object, row_barrier, row_is_sampled, rule_definition, rule_oid, temporal_key,
-    trigger_action, trigger_condition, updatable_columns, updatable_events, value_size, view_text,
+    trigger_action, trigger_condition, type_text, updatable_columns, updatable_events, value_size, view_text,
 };
 pub use table::{
     aggregate_by_key, all_aggregates, all_functions, all_ordered_sets, all_set_functions, function_by_key,

@@ -156,7 +156,7 @@ async fn slots(client: &kv::Client, source: &Source<'_>) -> SqlResult<Vec<Vec<Da
         let kept = slot.kept_by(&protections, is_active);
         vec![
             name(&slot.name),
-            name("pgoutput"),
+            name(slot.plugin.name()),
             name("logical"),
             oid(slot.database),
             source.catalog.get(slot.database).map(Descriptor::name).map_or(Datum::Null, name),

@@ -11,7 +11,7 @@ pub enum Command {
     IdentifySystem,
     CreateSlot { name: String, temporary: bool, plugin: String, snapshot: SnapshotUse },
     DropSlot { name: String, wait: bool },
-    Start { slot: String, lsn: u64, publications: Vec<String>, messages: bool },
+    Start { slot: String, lsn: u64, options: Vec<(String, String)> },
 }
 
 /// What becomes of the snapshot at which a new slot begins.
@@ -53,7 +53,7 @@ pub fn parse(text: &str) -> SqlResult<Option<Command>> {
     if tokens.0.next().is_none() { Ok(Some(command)) } else { Err(syntax()) }
 }
 
-fn is_off(value: &str) -> bool {
+pub(crate) fn is_off(value: &str) -> bool {
     matches!(value.to_ascii_lowercase().as_str(), "false" | "off" | "0")
 }
 
@@ -87,22 +87,13 @@ fn start(tokens: &mut Tokens) -> SqlResult<Command> {
     let Some(slot) = slot.filter(|_| tokens.take("logical")) else {
         return Err(SqlError::unsupported("physical replication"));
     };
-    let (lsn, mut publications) = (parse_lsn(&tokens.name()?).ok_or_else(syntax)?, Vec::new());
-    let mut messages = false;
-    for (option, value) in tokens.options()? {
-        match (option.as_str(), value.as_str()) {
-            ("messages", value) => messages = !is_off(value),
-            ("publication_names", names) => publications = Tokens::new(names)?.list(Tokens::name)?,
-            // Later versions add only messages that a server need not send.
-            ("proto_version", "1" | "2" | "3" | "4") | ("streaming", _) | ("origin", "any") => {}
-            ("binary" | "two_phase", value) if is_off(value) => {}
-            _ => return Err(SqlError::unsupported(format!("the pgoutput option {option} \"{value}\""))),
-        }
-    }
-    if publications.is_empty() {
-        return Err(SqlError::new(SqlState::InvalidParameterValue, "publication_names parameter missing"));
-    }
-    Ok(Command::Start { slot, lsn, publications, messages })
+    let lsn = parse_lsn(&tokens.name()?).ok_or_else(syntax)?;
+    Ok(Command::Start { slot, lsn, options: tokens.options()? })
+}
+
+/// Identifiers between commas.
+pub(crate) fn names(text: &str) -> SqlResult<Vec<String>> {
+    Tokens::new(text)?.list(Tokens::name)
 }
 
 /// Each with whether it was quoted. Other words are in lower case.
@@ -169,11 +160,10 @@ mod tests {
     #[test]
     fn commands_are_read_as_clients_write_them() {
         let start = r#"START_REPLICATION SLOT "s" LOGICAL 1/A (proto_version '3', "publication_names" '"A""b",Other')"#;
-        let publications = vec!["A\"b".to_owned(), "other".to_owned()];
-        assert_eq!(
-            parse(start).unwrap(),
-            Some(Command::Start { slot: "s".into(), lsn: (1 << 32) + 10, publications, messages: false })
-        );
+        let options = [("proto_version", "3"), ("publication_names", r#""A""b",Other"#)];
+        assert_eq!(names(options[1].1).unwrap(), ["A\"b", "other"]);
+        let options = options.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+        assert_eq!(parse(start).unwrap(), Some(Command::Start { slot: "s".into(), lsn: (1 << 32) + 10, options }));
         for text in [
             "CREATE_REPLICATION_SLOT s TEMPORARY LOGICAL p (SNAPSHOT 'use');",
             "create_replication_slot s temporary logical p USE_SNAPSHOT",

@@ -15,7 +15,7 @@ mod publisher;
 pub mod slots;
 pub mod stream;
 
-pub use feed::{Feed, FeedRequest};
+pub use feed::{Feed, FeedRequest, Format, Limits, Output, read_changes};
 pub use publisher::{Publisher, RemoteTable};
 
 /// An LSN as PostgreSQL writes it.

@@ -2,7 +2,7 @@
 
 use catalog_store::{
     records::{self, Claim},
-    replication::Slot,
+    replication::{Plugin, Slot},
 };
 use kv::{Client, SnapshotPin};
 use proto::{ClusterVersion, Timestamp};
@@ -36,21 +36,26 @@ fn needed_by(slot: &Slot) -> Timestamp {
     }
 }
 
-/// Makes a slot that sends what is committed after the snapshot that it answers. `temporary_for` is a session. `has_journals`
-/// says that every published table of the database is journaled.
+/// What a new slot is to be.
+pub struct NewSlot<'n> {
+    pub name: &'n str,
+    pub database: Oid,
+    pub plugin: Plugin,
+    /// The session with which it ends.
+    pub temporary_for: Option<i32>,
+    /// Every published table of the database is journaled.
+    pub has_journals: bool,
+    /// See [`Slot::whole_feed`].
+    pub whole_feed: Option<u64>,
+}
+
+/// Makes a slot that sends what is committed after the snapshot that it answers.
 #[boxed::future]
-pub async fn create(
-    client: &Client,
-    name: &str,
-    (database, plugin): (Oid, &str),
-    temporary_for: Option<i32>,
-    has_journals: bool,
-) -> SqlResult<SnapshotPin> {
+pub async fn create(client: &Client, new: NewSlot<'_>) -> SqlResult<SnapshotPin> {
+    let NewSlot { name, database, plugin, temporary_for, has_journals, whole_feed } = new;
+    assert!(plugin.is_pgoutput() || (has_journals && whole_feed.is_some()), "every table that it sends is journaled");
     client.require_version(ClusterVersion::EXPORTS, "a replication slot")?;
     check_name(name)?;
-    if plugin != "pgoutput" {
-        return Err(SqlError::unsupported(format!("the output plugin \"{plugin}\"")).with_hint("Use pgoutput."));
-    }
     if records::all::<Slot>(client).await?.len() >= SLOTS_MAX {
         return Err(SqlError::new(
             SqlState::ConfigurationLimitExceeded,
@@ -63,33 +68,44 @@ pub async fn create(
     let journal_from = has_journals.then_some(confirmed);
     let create = |existing: Option<Slot>| match existing {
         Some(_) => Err(SqlError::new(SqlState::DuplicateObject, format!("replication slot \"{name}\" already exists"))),
-        None => Ok(Some(Slot { name: name.to_owned(), database, confirmed, temporary, holder, journal_from })),
+        None => Ok(Some(Slot {
+            name: name.to_owned(),
+            database,
+            confirmed,
+            temporary,
+            holder,
+            journal_from,
+            plugin,
+            whole_feed,
+        })),
     };
     records::update(client, name, create).await?;
     client.protect(&Slot::protection(name), &pin).await?;
     Ok(pin)
 }
 
-/// `wait` is for as long as somebody reads it.
+/// Answers the slot as it was. `wait` is for as long as somebody reads it.
 #[boxed::future]
-pub async fn remove(client: &Client, name: &str, wait: bool) -> SqlResult<()> {
-    let claim = loop {
+pub async fn remove(client: &Client, name: &str, wait: bool) -> SqlResult<Slot> {
+    let (claim, slot) = loop {
         match claim(client, name).await {
             Err(error) if wait && error.state() == SqlState::ObjectInUse => {}
-            taken => break taken?.0,
+            taken => break taken?,
         }
     };
     Slot::remove(client, name).await?;
     claim.release().await;
-    Ok(())
+    Ok(slot)
 }
 
-/// Removes the temporary slots of some sessions.
-pub async fn remove_temporary(client: &Client, has_ended: impl Fn(i32) -> bool) -> SqlResult<()> {
-    for slot in records::all::<Slot>(client).await?.iter().filter(|slot| slot.temporary && has_ended(slot.holder)) {
+/// Removes the temporary slots of some sessions, and answers them.
+pub async fn remove_temporary(client: &Client, has_ended: impl Fn(i32) -> bool) -> SqlResult<Vec<Slot>> {
+    let mut slots = records::all::<Slot>(client).await?;
+    slots.retain(|slot| slot.temporary && has_ended(slot.holder));
+    for slot in &slots {
         Slot::remove(client, &slot.name).await?;
     }
-    Ok(())
+    Ok(slots)
 }
 
 async fn claim(client: &Client, name: &str) -> SqlResult<(Claim, Slot)> {
@@ -142,6 +158,10 @@ impl ActiveSlot {
 
     pub fn confirmed(&self) -> u64 {
         self.slot.confirmed
+    }
+
+    pub fn plugin(&self) -> Plugin {
+        self.slot.plugin
     }
 
     /// See [`Slot::journal_from`].

@@ -144,7 +144,9 @@ fn store(changes: &mut Changes<'_>, plan: &Plan, is_own_database: bool) -> SqlRe
     for (home, object) in &plan.objects {
         let mut object = object.clone();
         if let Descriptor::Database(database) = &mut object {
-            Arc::make_mut(database).first_free_id = Some(plan.first_free_id);
+            let database = Arc::make_mut(database);
+            // A backup has no slots.
+            (database.first_free_id, database.whole_feeds) = (Some(plan.first_free_id), Vec::new());
         }
         match home.is_invalid() || is_own_database {
             true => changes.put_as_given(object)?,

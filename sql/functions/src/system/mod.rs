@@ -43,6 +43,7 @@ mod user_types;
 mod visible;
 mod visible_members;
 
+pub use self::types::type_text;
 pub(crate) use acl::{ACL, ACL_ROWS};
 pub(crate) use advisory::ADVISORY;
 pub(crate) use count::COUNT;

@@ -38,15 +38,15 @@ fn format_args(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
         [Datum::Oid(1042), Datum::Int4(-1)] => Datum::text("bpchar"),
         [Datum::Oid(1560), Datum::Int4(-1)] => Datum::text("\"bit\""),
         [Datum::Oid(oid), Datum::Int4(modifier)] => {
-            Datum::text(shown(env, SqlType::with_modifier(Oid(*oid), *modifier)))
+            Datum::text(type_text(env, SqlType::with_modifier(Oid(*oid), *modifier)))
         }
-        [Datum::Oid(oid), Datum::Null] => Datum::text(shown(env, SqlType::new(Oid(*oid)))),
+        [Datum::Oid(oid), Datum::Null] => Datum::text(type_text(env, SqlType::new(Oid(*oid)))),
         _ => return Err(mismatch(args)),
     })
 }
 
 /// A type's name as the session sees it.
-fn shown(env: &EvalContext, sql_type: SqlType) -> String {
+pub fn type_text(env: &EvalContext, sql_type: SqlType) -> String {
     let text = format_type(sql_type);
     match &env.format.names {
         Some(names) => names.spell(&text).into_owned(),
@@ -58,7 +58,7 @@ fn shown(env: &EvalContext, sql_type: SqlType) -> String {
 fn vector_types(env: &EvalContext, args: &[Datum]) -> SqlResult<Datum> {
     let [Datum::Array(vector)] = args else { return Err(mismatch(args)) };
     let names = vector.values.iter().map(|value| match value {
-        Datum::Oid(oid) => shown(env, SqlType::new(Oid(*oid))),
+        Datum::Oid(oid) => type_text(env, SqlType::new(Oid(*oid))),
         _ => String::new(),
     });
     Ok(Datum::text(names.collect::<Vec<_>>().join(", ")))

@@ -22,8 +22,8 @@ use super::{
     catalogs::{Current, after_commit, changes_between},
     entries::{Committed, journals},
     positions::{Counter, Positions, before_millisecond},
-    published::RowChange,
-    sender::{Sender, Transaction},
+    published::{RowChange, Truncation},
+    sender::{Sender, Transaction, xid_at},
 };
 
 pub(super) struct Reader<'r> {
@@ -151,14 +151,13 @@ impl<'r> Reader<'r> {
                     Step::Update(new) => self.send_row(at, &new, RowChange::Update, former.take())?,
                     Step::Delete(old) => self.send_row(at, &old, |old, _| RowChange::Delete(old), None)?,
                     Step::Truncate(truncate) => self.send_truncate(at, &truncate)?,
-                    Step::Message(message) if self.request.messages => self.sender.message(at, message),
-                    Step::Message(_) => {}
+                    Step::Message(message) => self.sender.message(at, message)?,
                     Step::Catalog(step) => self.follow(&step)?,
                 }
-                self.sender.relieve().await?;
+                self.sender.flush_if_full().await?;
             }
         }
-        self.sender.commit();
+        self.sender.end(Transaction { begin, commit, xid: xid_at(commit) });
         Ok(())
     }
 
@@ -179,7 +178,8 @@ impl<'r> Reader<'r> {
         for oid in &truncate.tables {
             tables.extend(self.current.table(Oid(*oid), self.request)?.filter(|table| table.sends_truncate()));
         }
-        self.sender.truncate(at, &tables, (truncate.cascades, truncate.restarts_identity));
+        let Truncate { cascades, restarts_identity, .. } = *truncate;
+        self.sender.truncate(at, &Truncation { tables, cascades, restarts_identity });
         Ok(())
     }
 

@@ -1,10 +1,12 @@
 //! The change feed of one slot: a task reads the shards' journals, and the session passes its messages on.
 
+mod batch;
 mod catalogs;
 mod changes;
 mod entries;
 mod journals;
 mod net_effects;
+mod plugins;
 mod positions;
 mod published;
 mod sender;
@@ -22,6 +24,11 @@ use types::Oid;
 
 pub(crate) use self::positions::{before_millisecond, of_reserved};
 use self::sender::{Chunk, Sender};
+pub use self::{
+    batch::{Limits, read_changes},
+    plugins::Format,
+    sender::Output,
+};
 use crate::{
     slots::ActiveSlot,
     stream::{Sent, Status},
@@ -46,15 +53,19 @@ type OnCatalog = dyn Fn(&Arc<Catalog>) + Send + Sync;
 
 pub struct FeedRequest {
     pub database: Oid,
-    pub publications: Vec<String>,
-    /// The client has every commit below it.
-    pub from: u64,
-    /// Whether it wants those of `pg_logical_emit_message`.
-    pub messages: bool,
+    /// See [`Format::publications`].
+    pub publications: Option<Vec<String>>,
     /// For row filters, and for how values are written.
     pub eval: EvalContext,
     /// Told which catalog `eval` is to take the labels of enums and the names of objects from.
     pub on_catalog: Box<OnCatalog>,
+}
+
+impl FeedRequest {
+    fn warn(&self, warnings: Vec<String>) {
+        let Some(host) = &self.eval.host else { return };
+        warnings.into_iter().for_each(|message| host.warn(SqlError::new(SqlState::Warning, message)));
+    }
 }
 
 pub struct Feed {
@@ -70,9 +81,15 @@ pub struct Feed {
 }
 
 impl Feed {
+    /// The client has every commit below `from`.
     #[boxed::future]
-    pub async fn start(client: &kv::Client, slot: ActiveSlot, request: FeedRequest) -> SqlResult<Self> {
-        let sent = request.from.max(slot.confirmed());
+    pub async fn start(
+        client: &kv::Client,
+        slot: ActiveSlot,
+        (request, format): (FeedRequest, Format),
+        from: u64,
+    ) -> SqlResult<Self> {
+        let sent = from.max(slot.confirmed());
         if sent > client.timestamp().await?.next().0 {
             slot.release().await?;
             let message = format!("requested starting point {} is ahead of this server", crate::show_lsn(sent));
@@ -81,7 +98,7 @@ impl Feed {
         let (out, chunks) = mpsc::channel(CHUNKS_MAX);
         let (client, journal_from) = (client.clone(), slot.journal_from());
         let reader = AbortOnDropHandle::new(tokio::spawn(async move {
-            let sender = Sender::new(request.eval.clone(), out.clone());
+            let sender = Sender::new(format, request.eval.clone(), out.clone());
             let read = read(&client, &request, sender, (sent, journal_from));
             // Nobody is left to be told if the feed has ended.
             let _ended = out.send(Err(read.await.unwrap_err())).await;
@@ -101,7 +118,14 @@ impl Feed {
     pub async fn next(&mut self) -> SqlResult<Vec<Bytes>> {
         let chunk = self.chunks.recv().await.ok_or_else(|| SqlError::internal("the change feed has ended"))??;
         self.sent = self.sent.max(chunk.reached);
-        Ok(chunk.messages)
+        chunk.warnings.iter().for_each(|warning| tracing::warn!(?warning, "a change feed leaves out changes"));
+        // A consumer that resumes at a description's position would miss the change that follows it.
+        let data = |output: Output| Sent::Data {
+            lsn: if output.is_description { 0 } else { output.lsn },
+            message: output.data,
+        };
+        let keepalive = chunk.has_keepalive.then_some(Sent::Keepalive { lsn: chunk.reached, wants_reply: false });
+        Ok(chunk.outputs.into_iter().map(data).chain(keepalive).map(|sent| sent.encode()).collect())
     }
 
     pub fn keepalive(&self, wants_reply: bool) -> Bytes {

@@ -18,8 +18,8 @@ use super::{
     FeedRequest, Pace,
     catalogs::{after_commit, changes_between},
     changes::{Change, Changes, Kind},
-    published::{PublishedTable, RowChange},
-    sender::{Sender, Transaction},
+    published::{PublishedTable, RowChange, Truncation},
+    sender::{Sender, Transaction, xid_at},
 };
 
 /// By storage id.
@@ -37,7 +37,7 @@ pub(super) struct Reader<'r> {
     window_max: u64,
 }
 
-fn published(catalog: &Catalog, request: &FeedRequest) -> SqlResult<Published> {
+fn published(catalog: &Arc<Catalog>, request: &FeedRequest) -> SqlResult<Published> {
     let mut tables = Published::new();
     for table in catalog.publications().iter().flat_map(|publication| publication.published(catalog).into_values()) {
         tables.extend(PublishedTable::new(table, catalog, request)?.map(|found| (table.storage_id, Arc::new(found))));
@@ -51,7 +51,7 @@ fn row_spans(published: &PublishedTable) -> impl Iterator<Item = Span> + use<> {
 
 /// A transaction with the LSN of its changes. Its number is no longer known, so one is made of the timestamp.
 fn committed_at(Timestamp(lsn): Timestamp) -> (Transaction, u64) {
-    (Transaction { begin: lsn, commit: lsn, xid: (lsn ^ lsn >> 32) as u32 }, lsn)
+    (Transaction { begin: lsn, commit: lsn, xid: xid_at(lsn) }, lsn)
 }
 
 impl<'r> Reader<'r> {
@@ -167,8 +167,8 @@ impl<'r> Reader<'r> {
             send_table(self.client, self.sender, old, (at, Kind::Delete)).await?;
         }
         (self.request.on_catalog)(&self.catalog);
-        let truncated: Vec<_> = truncated.into_iter().map(|(_, new, _)| Arc::clone(new)).collect();
-        self.sender.truncate(committed_at(at), &truncated, (false, false));
+        let tables = truncated.into_iter().map(|(_, new, _)| Arc::clone(new)).collect();
+        self.sender.truncate(committed_at(at), &Truncation { tables, cascades: false, restarts_identity: false });
         for table in refilled {
             send_table(self.client, self.sender, table, (at, Kind::Insert)).await?;
         }
@@ -211,7 +211,7 @@ async fn send_change(client: &Client, sender: &mut Sender, table: &PublishedTabl
         (None, None) => return Ok(()),
     };
     sender.row(committed_at(change.at), table, row)?;
-    sender.relieve().await
+    sender.flush_if_full().await
 }
 
 /// The values of a row that a reader at a timestamp has seen.

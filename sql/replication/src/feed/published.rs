@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use access::{bind, eval};
 use catalog::{
-    Catalog, ColumnId, PublishedActions, TableDescriptor, publication::Publishing, row::RowDecoder,
+    Catalog, ColumnDescriptor, ColumnId, PublishedActions, TableDescriptor, publication::Publishing, row::RowDecoder,
     tuning::ReplicaIdentity,
 };
 use catalog_store::defining_oid;
@@ -24,11 +24,27 @@ pub(super) enum RowChange {
     Delete(Vec<Datum>),
 }
 
+/// The same as it is sent.
+pub(super) enum SentRow {
+    Insert(Vec<Value>),
+    Update(Vec<Value>, Option<OldRow>),
+    Delete(OldRow),
+}
+
+/// TRUNCATE.
+pub(super) struct Truncation {
+    pub(super) tables: Vec<Arc<PublishedTable>>,
+    pub(super) cascades: bool,
+    pub(super) restarts_identity: bool,
+}
+
 /// Conditions of which a row must satisfy one; `None` lets every row through.
 type Filter = Option<Vec<Expr>>;
 
 pub(super) struct PublishedTable {
     pub(super) table: Arc<TableDescriptor>,
+    pub(super) schema: String,
+    catalog: Arc<Catalog>,
     /// The table itself, or a partitioned one above it. Columns and filters are of this one.
     sent_as: Arc<TableDescriptor>,
     pub(super) actions: PublishedActions,
@@ -47,11 +63,23 @@ impl PublishedTable {
     /// `None` if none of the feed's publications has it.
     pub(super) fn new(
         table: &Arc<TableDescriptor>,
-        catalog: &Catalog,
+        catalog: &Arc<Catalog>,
         request: &FeedRequest,
     ) -> SqlResult<Option<Self>> {
-        let asked = catalog.publications().iter().filter(|one| request.publications.contains(&one.name));
-        let mut all: Vec<Publishing<'_>> = asked.filter_map(|one| one.publishing(table, catalog)).collect();
+        let mut all: Vec<Publishing<'_>> = match &request.publications {
+            Some(names) => {
+                let asked = catalog.publications().iter().filter(|one| names.contains(&one.name));
+                asked.filter_map(|one| one.publishing(table, catalog)).collect()
+            }
+            None if !catalog::is_publishable(table, catalog) => Vec::new(),
+            None => vec![Publishing {
+                sent_as: table,
+                level: 0,
+                actions: PublishedActions::ALL,
+                columns: None,
+                filter: None,
+            }],
+        };
         let actions = all.iter().fold(PublishedActions::default(), |actions, one| actions.union(one.actions));
         // The highest table among them gives the name, and only its column lists and filters count.
         let Some(Publishing { sent_as, level, .. }) = all.iter().max_by_key(|one| one.level).copied() else {
@@ -64,11 +92,16 @@ impl PublishedTable {
             let bind = |text| bind::row_expression(catalog, &request.eval, sent_as, text);
             texts.map(|texts| texts.into_iter().map(bind).collect()).transpose()
         };
-        let columns = sent_columns(&all, catalog)?;
+        let columns = match request.publications {
+            Some(_) => sent_columns(&all, catalog)?,
+            None => (0..table.columns.len()).collect(),
+        };
         let lacks_identity = table.identity_index().is_none() && table.tuning.replica_identity != ReplicaIdentity::Full;
         let describe = |identity| description(sent_as, &columns, identity, catalog);
         Ok(Some(Self {
             table: Arc::clone(table),
+            schema: catalog.schema_name(table.schema).unwrap_or_default().to_owned(),
+            catalog: Arc::clone(catalog),
             sent_as: Arc::clone(sent_as),
             actions,
             description: describe(sent_as.tuning.replica_identity),
@@ -84,20 +117,40 @@ impl PublishedTable {
         self.sent_as.oid.0
     }
 
+    /// Whether PostgreSQL would know which row an update or a deletion is of.
+    pub(super) fn has_identity(&self) -> bool {
+        self.description_as_full.is_none()
+    }
+
+    /// The columns of its replica identity, with their values in a row that has all columns.
+    pub(super) fn identity<'r>(&'r self, row: &'r [Value]) -> impl Iterator<Item = (&'r ColumnDescriptor, &'r Value)> {
+        let index = self.table.identity_index();
+        let is_key = move |id| index.is_none_or(|index| index.columns.iter().any(|key| key.column == id));
+        self.table.columns.iter().zip(row).filter(move |(column, _)| is_key(column.id))
+    }
+
+    /// `typname` of one of its columns' types.
+    pub(super) fn type_name(&self, oid: Oid) -> String {
+        match type_of(oid, &self.catalog) {
+            Some(Message::Type { name, .. }) => name,
+            _ => oid.type_info().map_or("", |known| known.name).to_owned(),
+        }
+    }
+
     /// A partition that is sent under another name is truncated only with that table.
     pub(super) fn sends_truncate(&self) -> bool {
         self.actions.truncate && self.sent_as.oid == self.table.oid
     }
 
     /// `None` if the change is not sent. An update that takes a row into the filter is an insert, and one that takes it out a deletion.
-    pub(super) fn message(&self, change: RowChange, eval: &EvalContext) -> SqlResult<Option<Message>> {
+    pub(super) fn sent(&self, change: RowChange, eval: &EvalContext) -> SqlResult<Option<SentRow>> {
         let (is_sent, filter, old, new) = match change {
             RowChange::Insert(new) => (self.actions.insert, &self.filters[0], None, Some(new)),
             RowChange::Update(new, None) => {
                 let Some(new) = self.passing(self.actions.update.then_some(new), &self.filters[1], eval)? else {
                     return Ok(None);
                 };
-                return Ok(Some(Message::Update { relation: self.relation(), old: None, new }));
+                return Ok(Some(SentRow::Update(new, None)));
             }
             RowChange::Update(new, old) => (self.actions.update, &self.filters[1], old, Some(new)),
             RowChange::Delete(old) => (self.actions.delete, &self.filters[2], Some(old), None),
@@ -105,12 +158,11 @@ impl PublishedTable {
         let is_whole =
             self.description_as_full.is_some() || self.sent_as.tuning.replica_identity == ReplicaIdentity::Full;
         let old = self.passing(old.filter(|_| is_sent), filter, eval)?.map(|values| OldRow { is_whole, values });
-        let relation = self.relation();
         Ok(match (old, self.passing(new.filter(|_| is_sent), filter, eval)?) {
             (None, None) => None,
-            (None, Some(new)) => Some(Message::Insert { relation, new }),
-            (Some(old), None) => Some(Message::Delete { relation, old }),
-            (old, Some(new)) => Some(Message::Update { relation, old, new }),
+            (None, Some(new)) => Some(SentRow::Insert(new)),
+            (Some(old), None) => Some(SentRow::Delete(old)),
+            (old, Some(new)) => Some(SentRow::Update(new, old)),
         })
     }
 

@@ -1,6 +1,4 @@
-//! Turning changes into transactions of pgoutput's messages. A transaction without any is not sent.
-
-use std::{collections::HashMap, sync::Arc};
+//! Grouping changes into transactions for an output plugin, and what that writes into chunks.
 
 use bytes::Bytes;
 use catalog_store::journal::LogicalMessage;
@@ -9,138 +7,174 @@ use proto::Timestamp;
 use sql_error::{SqlError, SqlResult};
 use tokio::sync::mpsc;
 
-use super::published::{PublishedTable, RowChange};
-use crate::{pgoutput::Message, stream::Sent};
+use super::{
+    plugins::{Format, OutputPlugin},
+    published::{PublishedTable, RowChange, Truncation},
+};
 
 /// Bytes from which a chunk is handed on.
 const CHUNK_BYTES: usize = 64 << 10;
+/// Different warnings in a chunk. Further ones are left out.
+const WARNINGS_MAX: usize = 16;
+
+/// One message of a plugin.
+pub struct Output {
+    pub lsn: u64,
+    /// 0 for a message that is not transactional.
+    pub xid: u32,
+    pub data: Bytes,
+    /// The LSN of its transaction's commit.
+    pub(super) commit: u64,
+    /// It only describes what the next one is about.
+    pub(super) is_description: bool,
+}
 
 #[derive(Default)]
 pub(super) struct Chunk {
-    pub(super) messages: Vec<Bytes>,
+    pub(super) outputs: Vec<Output>,
+    pub(super) warnings: Vec<String>,
     /// With it, every commit below this has been sent; 0 if it says nothing new.
     pub(super) reached: u64,
+    /// The client is to be told so.
+    pub(super) has_keepalive: bool,
 }
 
 /// The LSNs of a transaction's Begin and of its commit, and its number. It ends at the next LSN.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub(super) struct Transaction {
     pub(super) begin: u64,
     pub(super) commit: u64,
     pub(super) xid: u32,
 }
 
-pub(super) struct Sender {
-    eval: EvalContext,
-    out: mpsc::Sender<SqlResult<Chunk>>,
+/// The number of a transaction whose own is not known.
+pub(super) fn xid_at(lsn: u64) -> u32 {
+    (lsn ^ lsn >> 32) as u32
+}
+
+/// Where a plugin writes, and what it writes about.
+pub(super) struct Writer {
+    pub(super) eval: EvalContext,
+    pub(super) transaction: Transaction,
+    pub(super) lsn: u64,
     chunk: Chunk,
     bytes: usize,
-    /// The commit of the transaction whose Begin has been written.
-    open: Option<u64>,
-    /// How each table was described last.
-    described: HashMap<u32, Vec<Message>>,
-    /// Whether a change has been written since this was last reset.
+}
+
+impl Writer {
+    pub(super) fn put(&mut self, data: impl Into<Bytes>) {
+        self.push(data.into(), false);
+    }
+
+    pub(super) fn put_description(&mut self, data: Bytes) {
+        self.push(data, true);
+    }
+
+    fn push(&mut self, data: Bytes, is_description: bool) {
+        let Transaction { commit, xid, .. } = self.transaction;
+        self.bytes += size_of::<Output>() + data.len();
+        self.chunk.outputs.push(Output { lsn: self.lsn, xid, data, commit, is_description });
+    }
+
+    pub(super) fn warn(&mut self, message: String) {
+        if self.chunk.warnings.len() < WARNINGS_MAX && !self.chunk.warnings.contains(&message) {
+            self.chunk.warnings.push(message);
+        }
+    }
+}
+
+pub(super) struct Sender {
+    plugin: Box<dyn OutputPlugin>,
+    takes_messages: bool,
+    writer: Writer,
+    out: mpsc::Sender<SqlResult<Chunk>>,
+    /// The plugin has been told of the beginning of the writer's transaction, and not of its end.
+    is_open: bool,
+    /// Whether a change has been handed on since this was last reset.
     pub(super) has_sent: bool,
 }
 
 impl Sender {
-    pub(super) fn new(eval: EvalContext, out: mpsc::Sender<SqlResult<Chunk>>) -> Self {
-        Self { eval, out, chunk: Chunk::default(), bytes: 0, open: None, described: HashMap::new(), has_sent: false }
+    pub(super) fn new(format: Format, eval: EvalContext, out: mpsc::Sender<SqlResult<Chunk>>) -> Self {
+        let writer = Writer { eval, transaction: Transaction::default(), lsn: 0, chunk: Chunk::default(), bytes: 0 };
+        let Format { plugin, takes_messages, .. } = format;
+        Self { plugin, takes_messages, writer, out, is_open: false, has_sent: false }
     }
 
-    fn put(&mut self, lsn: u64, message: &Message) {
-        let data = Sent::Data { lsn, message: message.encode() }.encode();
-        (self.bytes, self.has_sent) = (self.bytes + data.len(), true);
-        self.chunk.messages.push(data);
-    }
-
-    fn begin(&mut self, Transaction { begin, commit, xid }: Transaction) {
-        if self.open != Some(commit) {
-            assert!(self.open.is_none_or(|open| open < commit), "transactions are sent in commit order");
+    /// Goes to a change, and begins its transaction if it is the first.
+    fn begin(&mut self, (of, lsn): (Transaction, u64)) {
+        if !self.is_open || self.writer.transaction.commit != of.commit {
+            assert!(self.writer.transaction.commit < of.commit, "transactions are sent in commit order");
             self.commit();
-            self.open = Some(commit);
-            self.put(begin, &Message::Begin { lsn: commit, xid });
+            (self.is_open, self.writer.transaction, self.writer.lsn) = (true, of, of.begin);
+            self.plugin.begin(&mut self.writer);
         }
-    }
-
-    /// Describes a table, unless that has been done.
-    fn describe(&mut self, table: &PublishedTable, identifies_row: bool) {
-        let known = self.described.get(&table.relation());
-        let as_full = table.description_as_full.as_ref().filter(|as_full| identifies_row || known == Some(as_full));
-        let description = as_full.unwrap_or(&table.description);
-        if known != Some(description) {
-            description.iter().for_each(|message| self.put(0, message));
-            self.described.insert(table.relation(), description.clone());
-        }
+        self.writer.lsn = lsn;
     }
 
     /// Ends the open transaction, if there is one.
-    pub(super) fn commit(&mut self) {
-        if let Some(lsn) = self.open.take() {
-            self.chunk.reached = lsn + 1;
-            self.put(lsn + 1, &Message::Commit { lsn, end: lsn + 1 });
+    fn commit(&mut self) {
+        if std::mem::take(&mut self.is_open) {
+            let end = self.writer.transaction.commit + 1;
+            (self.writer.lsn, self.writer.chunk.reached) = (end, end);
+            self.plugin.commit(&mut self.writer);
         }
     }
 
-    pub(super) fn row(
-        &mut self,
-        (of, lsn): (Transaction, u64),
-        table: &PublishedTable,
-        change: RowChange,
-    ) -> SqlResult<()> {
-        if let Some(message) = table.message(change, &self.eval)? {
-            self.begin(of);
-            self.describe(table, !matches!(message, Message::Insert { .. }));
-            self.put(lsn, &message);
+    /// Ends a transaction, of which nothing may have been sent.
+    pub(super) fn end(&mut self, of: Transaction) {
+        if self.writer.transaction.commit < of.commit && self.plugin.takes_empty_transactions() {
+            self.begin((of, of.begin));
         }
-        Ok(())
+        self.commit();
     }
 
-    pub(super) fn truncate(
-        &mut self,
-        (of, lsn): (Transaction, u64),
-        tables: &[Arc<PublishedTable>],
-        (cascades, restarts_identity): (bool, bool),
-    ) {
-        if !tables.is_empty() {
-            self.begin(of);
-            tables.iter().for_each(|table| self.describe(table, false));
-            let relations = tables.iter().map(|table| table.relation()).collect();
-            self.put(lsn, &Message::Truncate { relations, cascades, restarts_identity });
+    pub(super) fn row(&mut self, at: (Transaction, u64), table: &PublishedTable, change: RowChange) -> SqlResult<()> {
+        let Some(row) = table.sent(change, &self.writer.eval)? else { return Ok(()) };
+        self.begin(at);
+        self.plugin.row(&mut self.writer, table, row)
+    }
+
+    pub(super) fn truncate(&mut self, at: (Transaction, u64), truncation: &Truncation) {
+        if !truncation.tables.is_empty() {
+            self.begin(at);
+            self.plugin.truncate(&mut self.writer, truncation);
         }
     }
 
     /// A message that is not transactional has a journal to itself, and stands at the end of that.
-    pub(super) fn message(&mut self, (of, mut lsn): (Transaction, u64), message: LogicalMessage) {
-        if message.is_transactional {
-            self.begin(of);
-        } else {
-            lsn = of.commit + 1;
-            self.chunk.reached = lsn;
+    pub(super) fn message(&mut self, (of, lsn): (Transaction, u64), message: LogicalMessage) -> SqlResult<()> {
+        if !self.takes_messages {
+            return Ok(());
         }
-        self.put(lsn, &Message::Logical(message));
+        if message.is_transactional {
+            self.begin((of, lsn));
+        } else {
+            let end = of.commit + 1;
+            (self.writer.transaction, self.writer.lsn, self.writer.chunk.reached) =
+                (Transaction { xid: 0, ..of }, end, end);
+        }
+        self.plugin.message(&mut self.writer, message)
     }
 
     /// Hands on what has been written, once that is much.
-    pub(super) async fn relieve(&mut self) -> SqlResult<()> {
-        if self.bytes >= CHUNK_BYTES { self.hand_on().await } else { Ok(()) }
+    pub(super) async fn flush_if_full(&mut self) -> SqlResult<()> {
+        if self.writer.bytes >= CHUNK_BYTES { self.flush().await } else { Ok(()) }
     }
 
     /// Everything up to a timestamp has been given. With `keepalive` the client is told so even if there was nothing.
     pub(super) async fn reach(&mut self, until: Timestamp, keepalive: bool) -> SqlResult<()> {
         self.commit();
+        let chunk = &mut self.writer.chunk;
         if keepalive {
-            self.chunk.reached = until.next().0;
-            self.chunk.messages.push(Sent::Keepalive { lsn: until.next().0, wants_reply: false }.encode());
+            (chunk.reached, chunk.has_keepalive) = (until.next().0, true);
         }
-        if self.chunk.messages.is_empty() { Ok(()) } else { self.hand_on().await }
+        if keepalive || !chunk.outputs.is_empty() { self.flush().await } else { Ok(()) }
     }
 
-    async fn hand_on(&mut self) -> SqlResult<()> {
-        self.bytes = 0;
-        self.out
-            .send(Ok(std::mem::take(&mut self.chunk)))
-            .await
-            .map_err(|_| SqlError::internal("the change feed has ended"))
+    async fn flush(&mut self) -> SqlResult<()> {
+        let chunk = std::mem::take(&mut self.writer.chunk);
+        (self.writer.bytes, self.has_sent) = (0, self.has_sent || !chunk.outputs.is_empty());
+        self.out.send(Ok(chunk)).await.map_err(|_| SqlError::internal("the change feed has ended"))
     }
 }

@@ -156,7 +156,7 @@ impl Session {
                 DeferredInserts::of(self).write().await?;
             }
             // A COMMIT that fails leaves no block behind, and must not run again as if there had been none.
-            let (alone, ended) = (self.owns_transaction(), self.routines.ended);
+            let (alone, effects) = (self.owns_transaction(), self.routines.lasting_effects);
             let mark = self.state.mark_statement(&plan, alone).filter(|_| attempts < REPLANS_MAX);
             let mut outcome = self.run_plan(&plan, &params).await;
             if outcome.as_ref().is_err_and(violates_reference)
@@ -166,6 +166,7 @@ impl Session {
             }
             if let (Err(error), Some(mark)) = (&outcome, mark)
                 && is_stale(error)
+                && effects == self.routines.lasting_effects
                 && Box::pin(self.undo_statement(mark)).await
             {
                 attempts += 1;
@@ -181,7 +182,7 @@ impl Session {
                 // What a procedure has committed must not be done twice.
                 Err(error)
                     if alone
-                        && ended == self.routines.ended
+                        && effects == self.routines.lasting_effects
                         && attempts < REPLANS_MAX
                         && self.state.can_begin_anew(&error, &plan.statement) =>
                 {

@@ -52,8 +52,8 @@ pub(super) struct Routines {
     inner: Option<Arc<Inner>>,
     /// Those that have been read and planned.
     programs: Programs,
-    /// Transactions that COMMIT and ROLLBACK of procedures have ended.
-    pub(super) ended: u64,
+    /// Counts what keeps a statement from running again unnoticed: it has ended a transaction, or consumed the changes of a slot.
+    pub(super) lasting_effects: u64,
     /// Number of the last subtransaction.
     subtransactions: u64,
     /// Number of the last cursor without a name.

@@ -13,10 +13,13 @@ use routines::DynamicParameters;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Extended, extended::Lsn};
 
-use crate::session::{Session, utility::checks};
+use crate::session::{
+    Session,
+    utility::{checks, slots::Slots},
+};
 
 impl Session {
-    /// The rows of one of them; the arguments are not NULL.
+    /// The rows of one of them; the arguments of a strict one are not NULL.
     #[boxed::future]
     pub(super) async fn run_session_function(&mut self, call: &RoutineCall, args: Vec<Datum>) -> SqlResult<Vec<Datum>> {
         let value = match (call.routine.name.as_str(), args.as_slice()) {
@@ -45,7 +48,7 @@ impl Session {
             ("pg_logical_emit_message", [Datum::Bool(is_transactional), Datum::Text(prefix), content]) => {
                 self.emit_message(*is_transactional, prefix, content).await?
             }
-            (name, args) if name.contains("_replication_slot") => self.run_slot_function(call, args).await?,
+            (name, args) if name.contains("_slot") => return Slots(self).run_function(call, args).await,
             // No log has every commit, but timestamps order them all.
             ("pg_current_wal_lsn" | "pg_current_wal_insert_lsn" | "pg_current_wal_flush_lsn", _) => {
                 Datum::Extended(Extended::Lsn(Lsn(self.state.engine.client().next_millisecond().await?.0)))

@@ -121,7 +121,7 @@ impl Session {
         }
         let mode = self.state.txn.as_ref().map(|txn| txn.mode);
         self.hold_pinned_cursors().await?;
-        self.routines.ended += 1;
+        self.routines.lasting_effects += 1;
         if let Some(began) = self.state.txn.as_ref().map(|txn| txn.started) {
             self.state.clock.end_transaction(began);
         }

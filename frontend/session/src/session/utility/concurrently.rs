@@ -40,7 +40,7 @@ impl Session {
         let watched = self.begin_ddl_events(ddl).await?;
         let is_watched = watched.is_some();
         if is_watched {
-            self.routines.ended += 1;
+            self.routines.lasting_effects += 1;
             self.commit_transaction().await?;
         }
         let outcome = match ddl {
@@ -77,7 +77,7 @@ impl Session {
             patience.after(error).await?;
         }
         // From here on the statement cannot begin anew.
-        self.routines.ended += 1;
+        self.routines.lasting_effects += 1;
         self.commit_transaction().await?;
         if let Some(build) = self.building.as_ref().map(|building| building.build) {
             let counted = build.fill(&self.state.engine, &eval).await?;

@@ -9,4 +9,5 @@ pub(super) mod event_triggers;
 pub(super) mod maintenance;
 pub(super) mod operations;
 pub(super) mod schema_elements;
+pub(crate) mod slots;
 pub(super) mod walsender;

@@ -1,23 +1,21 @@
-//! The commands of a logical replication connection, and the functions on slots that any session has.
+//! The commands of a logical replication connection.
 
 use std::sync::Arc;
 
-use catalog::{RoleDescriptor, publication, rights::Rights};
-use ddl::journaling::{Requester, journal_for_slot};
-use functions::EvalContext;
+use catalog::RoleDescriptor;
 use futures::future::BoxFuture;
-use plan::{Field, RoutineCall};
-use proto::{ClusterVersion, TxnId, meta::Setting};
+use plan::Field;
+use proto::meta::Setting;
 use replication::{
-    Feed, FeedRequest,
+    Feed,
     command::{Command, SnapshotUse},
     show_lsn,
-    slots::{self, ActiveSlot},
 };
 use results::{CommandTag, RowStream};
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::{Datum, Encoding, Extended, Oid, SqlType, extended::Lsn};
+use types::{Datum, Encoding, Oid, SqlType};
 
+use super::slots::{Slots, check_replicates, end_feeds};
 use crate::session::{
     Block, Outcome, Session, commit::exported_snapshots::snapshot_name, prepare::planning::in_failed_block,
 };
@@ -29,7 +27,7 @@ pub(crate) struct Walsender {
     is_one: bool,
     /// The snapshot of the slot that was made last.
     exported: Option<kv::SnapshotPin>,
-    has_temporary_slots: bool,
+    pub(super) has_temporary_slots: bool,
 }
 
 impl Walsender {
@@ -39,13 +37,6 @@ impl Walsender {
         }
         Ok(Self { is_one, exported: None, has_temporary_slots: false })
     }
-}
-
-fn check_replicates(role: Option<&RoleDescriptor>, what: &str) -> SqlResult<()> {
-    if role.is_some_and(|role| role.superuser || role.replication) {
-        return Ok(());
-    }
-    Err(SqlError::new(SqlState::InsufficientPrivilege, format!("must be superuser or replication role to {what}")))
 }
 
 /// The answer to a replication command.
@@ -114,7 +105,7 @@ impl Session {
                 if snapshot == SnapshotUse::Use {
                     self.state.check_may_import("CREATE_REPLICATION_SLOT ... (SNAPSHOT 'use')")?;
                 }
-                let pin = self.create_slot(&name, &plugin, temporary).await?;
+                let pin = Slots(self).create(&name, &plugin, temporary).await?;
                 let (at, is_exported) = (pin.timestamp(), snapshot == SnapshotUse::Export);
                 if snapshot == SnapshotUse::Use {
                     self.state.adopt_snapshot(at).await?;
@@ -129,36 +120,16 @@ impl Session {
                 one_row("CREATE_REPLICATION_SLOT", columns)
             }
             Command::DropSlot { name, wait } => {
-                slots::remove(&client, &name, wait).await?;
+                Slots(self).remove(&name, wait).await?;
                 Replicated::Done(Outcome::Command(CommandTag::Named("DROP_REPLICATION_SLOT")))
             }
-            Command::Start { slot, lsn, publications, messages } => {
-                Replicated::Stream(Box::new(self.start_feed(&slot, lsn, (publications, messages)).await?))
+            Command::Start { slot, lsn, options } => {
+                Replicated::Stream(Box::new(self.start_feed(&slot, lsn, &options).await?))
             }
         })
     }
 
-    async fn create_slot(&mut self, name: &str, plugin: &str, temporary: bool) -> SqlResult<kv::SnapshotPin> {
-        self.walsender.has_temporary_slots |= temporary;
-        let session = temporary.then(|| self.state.process_id());
-        let (engine, database) = (&self.state.engine, self.state.database);
-        let has_journals = match self.state.txn.as_ref().map(|txn| (txn.kv.id(), txn.kv.has_writes())) {
-            // It could wait for itself. PostgreSQL refuses that; here the slot may have only net effects until its first connection.
-            Some((_, true)) => {
-                let catalog = &engine.catalog().get(database).await?.catalog;
-                publication::needs_journals(catalog) && publication::unjournaled(catalog).is_empty()
-            }
-            txn => prepare_journals(engine, database, txn.unwrap_or_default().0).await?,
-        };
-        slots::create(self.state.engine.client(), name, (self.state.database, plugin), session, has_journals).await
-    }
-
-    async fn start_feed(
-        &mut self,
-        slot: &str,
-        from: u64,
-        (publications, messages): (Vec<String>, bool),
-    ) -> SqlResult<Feed> {
+    async fn start_feed(&mut self, slot: &str, from: u64, options: &[(String, String)]) -> SqlResult<Feed> {
         if self.state.block != Block::None {
             return Err(SqlError::new(
                 SqlState::ActiveSqlTransaction,
@@ -166,28 +137,15 @@ impl Session {
             ));
         }
         let snapshot = self.state.snapshot().await?;
-        // A row filter means the same in every session.
-        let eval = EvalContext { search_path: [].into(), ..self.state.environment(&snapshot).0 };
-        let format = &eval.format;
-        if ![Encoding::UTF8, Encoding::SQL_ASCII].contains(&format.encoding) {
-            return Err(SqlError::unsupported(format!(
-                "logical replication in client encoding {}",
-                format.encoding.name()
-            )));
+        let encoding = self.state.environment(&snapshot).0.format.encoding;
+        if ![Encoding::UTF8, Encoding::SQL_ASCII].contains(&encoding) {
+            return Err(SqlError::unsupported(format!("logical replication in client encoding {}", encoding.name())));
         }
-        let exists =
-            |name: &&String| snapshot.catalog.publications().iter().any(|publication| publication.name == **name);
-        if let Some(name) = publications.iter().find(|name| !exists(name)) {
-            return Err(SqlError::new(SqlState::UndefinedObject, format!("publication \"{name}\" does not exist")));
+        let mut slot = Slots(self).acquire(slot).await?;
+        match Slots(self).reading(&mut slot, options).await {
+            Ok(reading) => Feed::start(self.state.engine.client(), slot, reading, from).await,
+            Err(error) => slot.release().await.and(Err(error)),
         }
-        let (client, database, host) = (self.state.engine.client(), self.state.database, Arc::clone(&self.state.host));
-        let mut slot = ActiveSlot::acquire(client, slot, database, self.state.process_id()).await?;
-        if slot.journal_from().is_none() && prepare_journals(&self.state.engine, database, TxnId::default()).await? {
-            slot.begin_journals().await?;
-        }
-        let on_catalog =
-            Box::new(move |catalog: &_| host.snapshot.store(Arc::new(snapshot.with_changes(Arc::clone(catalog)))));
-        Feed::start(client, slot, FeedRequest { database, publications, from, messages, eval, on_catalog }).await
     }
 
     /// How long a feed's client may stay silent (`wal_sender_timeout`).
@@ -213,49 +171,16 @@ impl Session {
     }
 
     pub(crate) async fn drop_temporary_slots(&mut self) {
-        let own = self.state.process_id();
-        if self.walsender.has_temporary_slots
-            && let Err(error) =
-                Box::pin(slots::remove_temporary(self.state.engine.client(), |session| session == own)).await
-        {
-            tracing::warn!(%error, "could not drop the temporary replication slots of a session that ended");
+        if self.walsender.has_temporary_slots {
+            let (engine, own) = (&self.state.engine, self.state.process_id());
+            match Box::pin(replication::slots::remove_temporary(engine.client(), |session| session == own)).await {
+                Ok(removed) => end_feeds(engine, &removed, proto::TxnId::default()).await,
+                Err(error) => {
+                    tracing::warn!(%error, "could not drop the temporary replication slots of a session that ended")
+                }
+            }
         }
     }
-
-    /// `pg_create_logical_replication_slot`, `pg_replication_slot_advance` and `pg_drop_replication_slot`.
-    #[boxed::future]
-    pub(crate) async fn run_slot_function(&mut self, call: &RoutineCall, args: &[Datum]) -> SqlResult<Datum> {
-        let catalog = self.state.take_snapshot().await?;
-        check_replicates(
-            Rights::of(&catalog, &self.state.host.current_user(&catalog)).descriptor(),
-            "use replication slots",
-        )?;
-        let client = self.state.engine.client().clone();
-        let lsn = match args {
-            [_, _, _, Datum::Bool(true)] => return Err(SqlError::unsupported("a two-phase replication slot")),
-            [Datum::Text(name), Datum::Text(plugin), Datum::Bool(temporary), _] => {
-                self.create_slot(name, plugin, *temporary).await?.timestamp().next().0
-            }
-            [Datum::Text(name), Datum::Extended(Extended::Lsn(Lsn(wanted)))] => {
-                let mut slot = ActiveSlot::acquire(&client, name, self.state.database, self.state.process_id()).await?;
-                slot.confirm(client.next_millisecond().await?.0.min(*wanted)).await?;
-                let reached = slot.confirmed();
-                slot.release().await.map(|()| reached)?
-            }
-            [Datum::Text(name)] => return slots::remove(&client, name, false).await.map(|()| Datum::text("")),
-            _ => return Err(SqlError::internal("a function on slots with other arguments")),
-        };
-        let values = [args[0].clone(), Datum::Extended(Extended::Lsn(Lsn(lsn)))];
-        Ok(Datum::Record(call.routine.outputs().map(|output| output.of.oid).zip(values).collect()))
-    }
-}
-
-/// Has the published tables of a database journaled. Answers false while the cluster's version has no journals.
-async fn prepare_journals(engine: &crate::Engine, database: Oid, txn: TxnId) -> SqlResult<bool> {
-    if engine.client().cluster_version() < ClusterVersion::JOURNALS {
-        return Ok(false);
-    }
-    journal_for_slot(engine, Requester { database, lock_timeout_ms: 0, txn }).await.map(|()| true)
 }
 
 pub(in crate::session) async fn system_identifier(client: &kv::Client) -> SqlResult<String> {
