@@ -43,6 +43,22 @@ pub(crate) fn name_initial_plans(rel: &mut Rel, plans: &mut Vec<Call>) {
     take_initial_plans(rel, plans, &|at, sql_type| Expr::Outer { depth: 1, index: at + 1, sql_type });
 }
 
+/// The outer values from this index on are parameters of a generic plan. No row has so many columns.
+pub(crate) const FIRST_PARAMETER: usize = 1 << 24;
+
+/// Has the parameters of a generic plan shown by their numbers, too.
+pub(crate) fn name_parameters(rel: &mut Rel) {
+    fn name(expr: &mut Expr, level: usize) {
+        match *expr {
+            Expr::Parameter { index, sql_type } => {
+                *expr = Expr::Outer { depth: level + 1, index: FIRST_PARAMETER + index, sql_type }
+            }
+            _ => plan::walk::children_mut(expr).into_iter().for_each(|child| name(child, level)),
+        }
+    }
+    rewrite_rel(rel, 0, &mut name);
+}
+
 /// Takes the subqueries out, each behind those that it reads, and leaves in their place what `name` makes of their positions.
 pub(crate) fn take_initial_plans(rel: &mut Rel, plans: &mut Vec<Call>, name: &dyn Fn(usize, SqlType) -> Expr) {
     for input in rel.inputs_mut() {

@@ -35,7 +35,7 @@ mod spawned_tasks;
 mod spill;
 
 pub use context::{Frozen, QueryEngine, QueryOptions, ROUTINE_REQUESTS_MAX, RoutineRequest, RunContext};
-pub use explain::{Explained, Figure, Note, Showing, path_note, point_note, xml, yaml};
+pub use explain::{Explained, Figure, Note, Showing, index_note, path_note, point_note, xml, yaml};
 pub use matching_keys::KeySearch;
 pub use queue::Place;
 pub use row_condition::RowCondition;

@@ -145,6 +145,9 @@ pub async fn explain(query: &Query, params: &[Datum], txn: &mut kv::Txn, context
     let statement = begin(&mut rel, txn, context, false).await?;
     let mut initial = Vec::new();
     crate::initial_plans::name_initial_plans(&mut rel, &mut initial);
+    std::iter::once(&mut rel)
+        .chain(initial.iter_mut().map(|call| &mut call.rel))
+        .for_each(crate::initial_plans::name_parameters);
     let rel = optimize::optimize(&statement.folding(), rel)?;
     let mut note = planner::plan_with_notes(&statement, &Scope::default(), &rel, context.first_rows)?.note;
     for Call { rel, .. } in initial {

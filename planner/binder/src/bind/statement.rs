@@ -72,7 +72,12 @@ impl Binder<'_> {
             }
             Command::Copy(copy) => self.collated_statement(|binder| binder.copy(copy))?,
             Command::Explain { options, command } => {
+                // The parameters of a generic plan are not those of the EXPLAIN, for which the client has to give values.
+                let outer = options.is_generic.then(|| self.parameters.clone());
                 let statement = self.command(command)?;
+                if let Some(outer) = outer {
+                    self.parameters = outer;
+                }
                 check_explainable(&statement)?;
                 Statement::Explain(Box::new(Explain {
                     statement: self.with_changes(statement)?,

@@ -76,9 +76,10 @@ pub struct Converted {
     pub calls_routines: bool,
 }
 
-/// Converts a query.
+/// Converts a query. Without any values its parameters stay as they are, and it can only be explained.
 pub fn convert(query: &Query, params: &[Datum], keys: &[usize], virtuals: &dyn VirtualTables) -> SqlResult<Converted> {
-    let Rows { mut rel, keys } = tree(query, Some(params), keys, &|schema, name| virtuals.extent(schema, name))?;
+    let params = Some(params).filter(|params| !params.is_empty());
+    let Rows { mut rel, keys } = tree(query, params, keys, &|schema, name| virtuals.extent(schema, name))?;
     let calls_routines = routines::any_calls(&mut rel);
     if calls_routines {
         rel = routines::separate(rel)?;

@@ -256,6 +256,8 @@ pub struct ExplainOptions {
     /// TIMING and SUMMARY, if they are given.
     pub timing: Option<bool>,
     pub summary: Option<bool>,
+    /// GENERIC_PLAN: the statement may have parameters, which get no values.
+    pub is_generic: bool,
     pub format: ExplainFormat,
 }
 
@@ -636,6 +638,7 @@ fn explain(cursor: &mut Cursor<'_>) -> SqlResult<Command> {
         costs: true,
         timing: None,
         summary: None,
+        is_generic: false,
         format: ExplainFormat::Text,
     };
     let mut wal = false;
@@ -662,6 +665,10 @@ fn explain(cursor: &mut Cursor<'_>) -> SqlResult<Command> {
             return Err(SqlError::new(sql_error::SqlState::InvalidParameterValue, message));
         }
     }
+    if options.analyze && options.is_generic {
+        let message = "EXPLAIN options ANALYZE and GENERIC_PLAN cannot be used together";
+        return Err(SqlError::new(sql_error::SqlState::InvalidParameterValue, message));
+    }
     let command = command(cursor.rest(), cursor.positions)?;
     while cursor.next().is_some() {}
     Ok(Command::Explain { options, command: Box::new(command) })
@@ -675,7 +682,8 @@ fn explain_option(cursor: &mut Cursor<'_>, options: &mut ExplainOptions) -> SqlR
         "costs" => options.costs = cursor.boolean(&name)?,
         "timing" => options.timing = Some(cursor.boolean(&name)?),
         "summary" => options.summary = Some(cursor.boolean(&name)?),
-        "generic_plan" | "memory" | "serialize" => {
+        "generic_plan" => options.is_generic = cursor.boolean(&name)?,
+        "memory" | "serialize" => {
             return Err(SqlError::unsupported(format!("the option {} of EXPLAIN", name.to_uppercase())));
         }
         // There is nothing of these to show.

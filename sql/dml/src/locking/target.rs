@@ -129,6 +129,11 @@ impl TargetPlan {
         Ok(self.paths.narrowest(context)?.unwrap_or_else(|| Path::full(&self.table)))
     }
 
+    /// The indexes that a path would probably go through, where the values are not known.
+    pub fn likeliest_indexes(&self) -> Vec<catalog::IndexId> {
+        self.paths.likeliest_indexes(false)
+    }
+
     /// The parts of the condition that a path leaves to be tested, in order.
     pub(crate) fn unanswered(&self, answered: Answered) -> Vec<&Expr> {
         let conjuncts = self.condition.iter().flat_map(demands).enumerate();

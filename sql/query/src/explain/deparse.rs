@@ -10,6 +10,9 @@ pub(crate) fn deparse(expr: &Expr, columns: &[Column]) -> String {
     let text = |expr: &Expr| deparse(expr, columns);
     match expr {
         Expr::Column { index, .. } => columns.get(*index).map_or_else(|| format!("${index}"), |c| c.name.to_string()),
+        Expr::Outer { index, .. } if let Some(at) = index.checked_sub(crate::initial_plans::FIRST_PARAMETER) => {
+            format!("${}", at + 1)
+        }
         Expr::Outer { index, .. } => format!("$outer{index}"),
         Expr::Parameter { index, .. } => format!("${}", index + 1),
         Expr::Constant { value, sql_type } => constant(value, *sql_type),

@@ -35,7 +35,7 @@ pub fn path_note(table: &TableDescriptor, path: &Path) -> Note {
 }
 
 /// Lookups in some indexes.
-pub(crate) fn index_note(table: &TableDescriptor, indexes: &[IndexId]) -> Note {
+pub fn index_note(table: &TableDescriptor, indexes: &[IndexId]) -> Note {
     let first = indexes.first().map_or("", |index| name(table, *index));
     Note::titled(format!("Index Scan using {first} on {}", table.name)).with_indexes(table, indexes)
 }

@@ -115,7 +115,7 @@ fn table(read: &TableRead, context: &eval::Context<'_>) -> Option<Note> {
         }
         Ok(None) => return None,
         Ok(Some(path)) => path_note(table, &path).index_only(path.covering(table, &read.scan.positions).is_some()),
-        // Values come from outer rows.
+        // Values come from outer rows, or the plan is a generic one.
         Err(_) => index_note(table, &paths.likeliest_indexes(!read.goal.order.is_empty())),
     };
     if !read.filter.conditions.is_empty() {

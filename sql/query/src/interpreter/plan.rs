@@ -326,8 +326,8 @@ impl RowPlan {
     }
 
     fn profiled_note(&self, context: &eval::Context<'_>, profile: &Profile) -> Option<Note> {
-        // The parameters of loops have no values yet.
-        let params = context.params.get(..self.parameters)?;
+        // The parameters of loops have no values yet, nor have any of a generic plan.
+        let params = context.params.get(..self.parameters).unwrap_or_default();
         let context = eval::Context { session: context.session, params };
         explain::note(&self.root, &context, profile).map(|note| self.tail.note(note))
     }

@@ -10,7 +10,7 @@ use dml::{locking::TargetPlan, queries::query_of, with_placeholders};
 use executable::{Plan, Work, work_of};
 use functions::EvalContext;
 use plan::{Ddl, Explain, ExplainFormat, Insert, InsertSource, Query, Statement};
-use query::{Explained, Figure, Note, Showing, interpreter::Sources, path_note, point_note};
+use query::{Explained, Figure, Note, Showing, index_note, interpreter::Sources, path_note, point_note};
 use sql_error::{SqlError, SqlResult};
 use telemetry::round_trips;
 use types::Datum;
@@ -238,6 +238,13 @@ fn filling(ddl: &Ddl) -> Option<&Query> {
 fn target_note(target: &TargetPlan, context: &eval::Context<'_>) -> SqlResult<Note> {
     Ok(match &target.point {
         Some(point) => point_note(&target.table, point),
-        None => path_note(&target.table, &target.path(context)?),
+        None => match target.path(context) {
+            Ok(path) => path_note(&target.table, &path),
+            // A generic plan has no values.
+            Err(error) if error.state() == sql_error::SqlState::UndefinedParameter => {
+                index_note(&target.table, &target.likeliest_indexes())
+            }
+            Err(error) => return Err(error),
+        },
     })
 }
