@@ -70,19 +70,21 @@ struct Scope {
 struct Check<'d> {
     declared: &'d Declared,
     scopes: Vec<Scope>,
+    shadowing: Vec<String>,
 }
 
-/// Checks a function against its definition.
+/// Checks a function against its definition. Answers the variables that hide an outer one.
 ///
 /// # Errors
 /// 42601 for what is not known or does not fit, 42804 for a RETURN of the wrong kind, 22005 for a constant that is assigned to.
-pub fn check(function: &Function, declared: &Declared) -> SqlResult<()> {
+pub fn check(function: &Function, declared: &Declared) -> SqlResult<Vec<String>> {
     let outermost = Scope {
         label: Some(declared.name.clone()),
         variables: declared.variables.iter().map(|name| Variable::plain(name)).collect(),
         is_loop: false,
     };
-    Check { declared, scopes: vec![outermost] }.block(&function.block)
+    let mut check = Check { declared, scopes: vec![outermost], shadowing: Vec::new() };
+    check.block(&function.block).map(|()| check.shadowing)
 }
 
 fn refuse<T>(state: SqlState, message: impl Into<String>) -> SqlResult<T> {
@@ -91,6 +93,11 @@ fn refuse<T>(state: SqlState, message: impl Into<String>) -> SqlResult<T> {
 
 impl Check<'_> {
     fn block(&mut self, block: &Block) -> SqlResult<()> {
+        for Declaration { name, .. } in &block.declarations {
+            if self.scopes.iter().flat_map(|scope| &scope.variables).any(|outer| outer.name == *name) {
+                self.shadowing.push(name.clone());
+            }
+        }
         let variables = block.declarations.iter().map(Variable::declared).collect();
         self.scopes.push(Scope { label: block.label.clone(), variables, is_loop: false });
         block.declarations.iter().try_for_each(|declaration| self.declaration(declaration))?;

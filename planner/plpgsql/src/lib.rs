@@ -5,6 +5,7 @@
 
 mod check;
 mod conditions;
+mod extra_checks;
 mod lexer;
 mod parser;
 mod reads;
@@ -13,6 +14,7 @@ pub mod tree;
 
 pub use check::{Declared, check};
 pub use conditions::{condition_codes, condition_name};
+pub use extra_checks::ExtraCheck;
 pub use parser::parse;
-pub use reads::only_computes;
+pub use reads::{names_in, only_computes};
 pub use texts::check_texts;

@@ -31,6 +31,12 @@ pub fn only_computes(body: &str, is_routine: &dyn Fn(&str) -> bool) -> bool {
     each_text(&function.block, &mut { no_statement }).is_ok()
 }
 
+/// The words and quoted names of a text, among which are the variables that it reads.
+pub fn names_in(text: &str) -> Vec<String> {
+    let name = |token: Token| if let Kind::Word(name) | Kind::Quoted(name) = token.kind { Some(name) } else { None };
+    tokens(text).into_iter().flatten().filter_map(name).collect()
+}
+
 /// An expression is a query without its SELECT, as in `RETURN max(a) FROM t`. In parentheses and after DISTINCT, FROM begins no clause.
 fn has_from_clause(tokens: &[Token]) -> bool {
     let (mut depth, mut previous) = (0_usize, "");

@@ -7,6 +7,8 @@ pub struct Function {
     pub block: Block,
     /// `#variable_conflict`
     pub conflict: Option<Conflict>,
+    /// `#print_strict_params`
+    pub prints_strict_params: Option<bool>,
     /// How many [`Sql`] texts there are; they are numbered from 0.
     pub texts: usize,
 }

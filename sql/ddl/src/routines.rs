@@ -231,7 +231,7 @@ impl Draft {
                     plpgsql::parse(&parser::conforming_body(&routine.body, conforms.as_deref() == Some("off"))?)?;
                 plpgsql::check_texts(&function)?;
                 self.check_types(&function.block)?;
-                plpgsql::check(&function, &declared(routine))
+                report_shadowing(&self.eval, plpgsql::check(&function, &declared(routine))?)
             }
             Language::Sql | Language::StandardSql => binder::check_sql_body(routine, &context),
             // What the session itself carries out has no body.
@@ -330,6 +330,23 @@ fn computes(routine: &RoutineDescriptor) -> (&str, Language, Volatility, bool, &
 /// The error for what is done to plain functions only.
 fn is_aggregate(routine: &RoutineDescriptor) -> SqlError {
     SqlError::new(SqlState::WrongObjectType, format!("\"{}\" is an aggregate function", routine.name))
+}
+
+/// The extra check `shadowed_variables`.
+fn report_shadowing(eval: &functions::EvalContext, variables: Vec<String>) -> SqlResult<()> {
+    let Some(host) = &eval.host else { return Ok(()) };
+    for name in variables {
+        let finding = SqlError::new(
+            SqlState::DuplicateAlias,
+            format!("variable \"{name}\" shadows a previously defined variable"),
+        );
+        match plpgsql::ExtraCheck::named("shadowed_variables", |name| host.setting(name).unwrap_or_default()) {
+            plpgsql::ExtraCheck::Off => break,
+            plpgsql::ExtraCheck::Warning => host.warn(finding),
+            plpgsql::ExtraCheck::Error => return Err(finding),
+        }
+    }
+    Ok(())
 }
 
 /// What the definition says of a function in PL/pgSQL.

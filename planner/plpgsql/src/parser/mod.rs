@@ -27,11 +27,11 @@ pub fn parse(text: &str) -> SqlResult<Function> {
     let tokens = lexer::tokens(text)?;
     let line_ends = text.match_indices('\n').map(|(at, _)| at).collect();
     let mut parser = Parser { text, line_ends, tokens, at: 0, texts: 0, depth: 0 };
-    let conflict = parser.options()?;
+    let (conflict, prints_strict_params) = parser.options()?;
     let block = parser.whole_block()?;
     parser.take_symbol(";");
     match parser.peek() {
-        Kind::End => Ok(Function { block, conflict, texts: parser.texts }),
+        Kind::End => Ok(Function { block, conflict, prints_strict_params, texts: parser.texts }),
         _ => parser.error(),
     }
 }
@@ -48,24 +48,24 @@ struct Parser<'t> {
 }
 
 impl Parser<'_> {
-    /// `#option value` at the beginning.
-    fn options(&mut self) -> SqlResult<Option<Conflict>> {
-        let mut conflict = None;
+    /// `#variable_conflict` and `#print_strict_params` at the beginning.
+    fn options(&mut self) -> SqlResult<(Option<Conflict>, Option<bool>)> {
+        let (mut conflict, mut prints) = (None, None);
         while self.take_symbol("#") {
             let name = self.name()?;
             let value = self.name()?;
-            conflict = match (name.as_str(), value.as_str()) {
-                ("variable_conflict", "error") => Some(Conflict::Error),
-                ("variable_conflict", "use_variable") => Some(Conflict::UseVariable),
-                ("variable_conflict", "use_column") => Some(Conflict::UseColumn),
-                ("print_strict_params", "on" | "off") => conflict,
+            match (name.as_str(), value.as_str()) {
+                ("variable_conflict", "error") => conflict = Some(Conflict::Error),
+                ("variable_conflict", "use_variable") => conflict = Some(Conflict::UseVariable),
+                ("variable_conflict", "use_column") => conflict = Some(Conflict::UseColumn),
+                ("print_strict_params", "on" | "off") => prints = Some(value == "on"),
                 _ => {
                     self.at -= 1;
                     return self.error();
                 }
-            };
+            }
         }
-        Ok(conflict)
+        Ok((conflict, prints))
     }
 
     fn peek(&self) -> &Kind {

@@ -3,18 +3,21 @@
 use std::sync::Arc;
 
 use plan::{Field, Statement};
+use plpgsql::ExtraCheck;
 use plpgsql::tree::{Into, Query, Sql};
 use results::{CommandTag, Executed, RowStream};
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::{Datum, Oid};
+use types::{Datum, Oid, SqlType};
 
 use crate::{
-    DynamicParameters, ErrorContext, Host,
+    DynamicParameters, ErrorContext, Host, Inner,
     assign::{Typed, converted},
     frame::Columns,
-    options::ExtraCheck,
     run::{Run, at_line},
 };
+
+/// The values that a query has been given, each with its name and type.
+type Parameters = Vec<(String, Datum, SqlType)>;
 
 /// Names and types of a query's columns.
 pub(super) fn columns_of(fields: &[Field]) -> Columns {
@@ -60,7 +63,9 @@ impl Run {
         match (outcome, into) {
             (Executed::Rows { fields, rows }, Some(into)) => {
                 let taken = self.take_into(session, &fields, rows, into, further).await;
-                taken.map_err(|error| in_statement(error, &text.text))
+                taken.map_err(|error| {
+                    in_statement(self.with_parameters(error, &inner, || self.variables_in(text)), &text.text)
+                })
             }
             (Executed::Rows { .. }, None) => {
                 Err(SqlError::new(SqlState::SyntaxError, "query has no destination for result data")
@@ -75,6 +80,33 @@ impl Run {
             }
             (_, None) => Ok(()),
         }
+    }
+
+    /// Adds the values that a query has had to the error of its INTO, if `print_strict_params` asks for that.
+    fn with_parameters(&self, error: SqlError, inner: &Inner, parameters: impl FnOnce() -> Parameters) -> SqlError {
+        let is_of_into =
+            matches!(error.state(), SqlState::TooManyRows | SqlState::NoDataFound) && error.fields().context.is_none();
+        if !is_of_into || !self.program.function.prints_strict_params.unwrap_or(inner.options().prints_strict_params) {
+            return error;
+        }
+        let shown = |(name, value, sql_type): (String, Datum, SqlType)| {
+            if value.is_null() {
+                return format!("{name} = NULL");
+            }
+            let mut text = String::new();
+            types::text::write_text(&value, sql_type, &inner.eval.format, &mut text);
+            format!("{name} = '{}'", text.replace('\'', "''"))
+        };
+        let shown: Vec<_> = parameters().into_iter().map(shown).collect();
+        if shown.is_empty() { error } else { error.with_detail(format!("parameters: {}", shown.join(", "))) }
+    }
+
+    /// In the order of their declarations.
+    fn variables_in(&self, sql: &Sql) -> Parameters {
+        let slots = plpgsql::names_in(&sql.text).into_iter().filter_map(|name| Some(self.frame.look_up(&[name])?.0));
+        let variable =
+            |at| (self.frame.slot(at).name.clone(), self.frame.values[at].clone(), self.frame.slot(at).kind.sql_type());
+        slots.collect::<std::collections::BTreeSet<_>>().into_iter().map(variable).collect()
     }
 
     /// FOUND and ROW_COUNT after a command.
@@ -109,7 +141,7 @@ impl Run {
             found.extend(batch.into_datums(fields)?);
         }
         if found.len() > 1 {
-            further.report(session, || {
+            crate::options::report(further, session, || {
                 SqlError::new(SqlState::TooManyRows, "query returned more than one row")
                     .with_hint("Make sure the query returns a single row, or use LIMIT 1.")
             })?;
@@ -178,21 +210,22 @@ impl Run {
         into: Option<&Into>,
         using: &[Sql],
     ) -> SqlResult<()> {
-        let (text, outcome) = self.run_dynamic(session, text, using).await?;
-        self.take_dynamic(session, &text, outcome, into).await
+        let (text, outcome, parameters) = self.run_dynamic(session, text, using).await?;
+        self.take_dynamic(session, (&text, parameters), outcome, into).await
     }
 
     async fn take_dynamic(
         &mut self,
         session: &mut dyn Host,
-        text: &str,
+        (text, parameters): (&str, Parameters),
         outcome: Executed,
         into: Option<&Into>,
     ) -> SqlResult<()> {
         match (outcome, into) {
             (Executed::Rows { fields, rows }, Some(into)) => {
+                let inner = session.inner().await?;
                 let taken = self.take_into(session, &fields, rows, into, ExtraCheck::Off).await;
-                taken.map_err(|error| in_statement(error, text))
+                taken.map_err(|error| in_statement(self.with_parameters(error, &inner, || parameters), text))
             }
             (Executed::Rows { mut rows, .. }, None) => {
                 while rows.next().await.map_err(|error| in_statement(error, text))?.is_some() {}
@@ -223,7 +256,7 @@ impl Run {
         session: &mut dyn Host,
         text: &Sql,
         using: &[Sql],
-    ) -> SqlResult<(Arc<str>, Executed)> {
+    ) -> SqlResult<(Arc<str>, Executed, Parameters)> {
         let Some(text) = self.text(session, text).await? else {
             let message = "query string argument of EXECUTE is null";
             return Err(SqlError::new(SqlState::NullValueNotAllowed, message));
@@ -239,7 +272,10 @@ impl Run {
         let caller = session.push_caller(crate::run::Caller::Dynamic(Arc::clone(&text)));
         let outcome = session.run_text(&text, &DynamicParameters { using: &types, tables: &tables }, &values).await;
         session.pop_caller(caller);
-        outcome.map_err(|error| in_statement(error, &text)).map(|outcome| (text, outcome))
+        let parameters = (1..)
+            .zip(values.into_iter().zip(types))
+            .map(|(at, (value, oid))| (format!("${at}"), value, SqlType::new(oid)));
+        outcome.map_err(|error| in_statement(error, &text)).map(|outcome| (text, outcome, parameters.collect()))
     }
 
     /// Starts a query whose rows are wanted.
@@ -250,7 +286,9 @@ impl Run {
                 let outcome = session.run(&plan, &self.frame.values, None).await;
                 outcome.map_err(|error| in_statement(error, &text.text))
             }
-            Query::Execute { text, using } => self.run_dynamic(session, text, using).await.map(|(_, outcome)| outcome),
+            Query::Execute { text, using } => {
+                self.run_dynamic(session, text, using).await.map(|(_, outcome, _)| outcome)
+            }
         }
     }
 }

@@ -127,7 +127,7 @@ impl Run {
                 (Kind::Row(_, wanted), true) => {
                     let wanted = Arc::clone(wanted);
                     if row.is_some() && wanted.len() != columns.len() {
-                        inner.options().strict_multi_assignment.report(session, other_count)?;
+                        crate::options::report(inner.options().strict_multi_assignment, session, other_count)?;
                     }
                     let row = match record(row, columns) {
                         Some(row) => reshaped(&row, Some(columns), &wanted, &inner.eval)?,
@@ -139,7 +139,7 @@ impl Run {
             }
         }
         if row.is_some() && targets.len() != columns.len() {
-            inner.options().strict_multi_assignment.report(session, other_count)?;
+            crate::options::report(inner.options().strict_multi_assignment, session, other_count)?;
         }
         let mut values = row.into_iter().flatten().zip(columns.iter());
         for target in targets {
