@@ -135,3 +135,67 @@ def test_searches_go_on_without_any_one_node(nodes):
             node.kill()
             assert recall(connection) > 0.9
             node.start()
+
+
+def nearest_ids(connection, table, order, condition="true"):
+    """Those that a search finds, and the entries that it reads."""
+    read = f"SELECT sum(idx_tup_read)::int FROM pg_stat_user_indexes WHERE relname = '{table}'"
+    [(before,)] = connection.execute(read)
+    found = connection.execute(f"SELECT id, {order} FROM {table} WHERE {condition} ORDER BY {order} LIMIT 10").fetchall()
+    return found, connection.execute(read).fetchall()[0][0] - before
+
+
+def measured(connection, table, orders, condition="true"):
+    """The recall of some searches, by distances since these may tie, and the most entries that one has read."""
+    searches = [nearest_ids(connection, table, order, condition) for order in orders]
+    connection.execute("SET enable_indexscan = off")
+    exact = [nearest_ids(connection, table, order, condition)[0] for order in orders]
+    connection.execute("RESET enable_indexscan")
+    assert [len(found) for found, _ in searches] == [len(right) for right in exact]
+    hits = sum(distance <= right[-1][1] for (found, _), right in zip(searches, exact, strict=True) for _, distance in found)
+    return hits / sum(map(len, exact)), max(read for _, read in searches)
+
+
+def test_a_tenants_search_reads_only_that_tenant(nodes):
+    with nodes[-1].connect() as connection:
+        connection.execute("""CREATE TABLE owned AS SELECT id, CASE WHEN id < 3000 THEN 0 ELSE id % 999 + 1 END AS tenant, v FROM items;
+            CREATE INDEX ON owned USING hnsw (tenant, v vector_l2_ops); UPDATE owned SET tenant = NULL WHERE id % 500 = 1""")
+        orders = [f"v <-> '{query}'" for query in VECTORS[ROWS : ROWS + 4]]
+        for condition in ["tenant = 0", "tenant = 7", "tenant IS NULL", "tenant = 0 AND id % 2 = 0"]:
+            [(rows,)] = connection.execute(f"SELECT count(*) FROM owned WHERE {condition.split(' AND')[0]}")
+            share, read = measured(connection, "owned", orders, condition)
+            assert share >= 0.95 and 0 < read <= 3 * rows, condition
+        for condition in ["tenant = 5000", "tenant = 5000000000", "tenant = (SELECT NULL::int)"]:
+            assert nearest_ids(connection, "owned", orders[0], condition) == ([], 0)
+        assert len(nearest_ids(connection, "owned", orders[0], "tenant IN (7, 8, 9, 10)")[0]) == 10
+        assert connection.execute("SELECT problem FROM sharddb_check('owned', 0)").fetchall() == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("sql_type", "operator", "kind"),
+    [("vector", "<+>", "l1"), ("bit", "<~>", "hamming"), ("bit", "<%>", "jaccard")]
+    + [("sparsevec", *each) for each in [("<->", "l2"), ("<=>", "cosine"), ("<#>", "ip"), ("<+>", "l1")]],
+)
+def test_each_distance_has_an_index(nodes, sql_type, operator, kind):
+    """Each value mixes two of 50 topics, which each have some positions."""
+    draw, size = random.Random(2), {"vector": 64, "bit": 256, "sparsevec": 30000}[sql_type]
+    topics = [draw.sample(range(size), 40) for _ in range(50)]
+
+    def value():
+        weights = {at: draw.randint(1, 9) for topic in draw.sample(topics, 2) for at in draw.sample(topic, 20)}
+        if sql_type == "sparsevec":
+            return "{" + ",".join(f"{at + 1}:{weight}" for at, weight in weights.items()) + f"}}/{size}"
+        return str([weights.get(at, 0) for at in range(size)]) if sql_type == "vector" else "".join("01"[at in weights] for at in range(size))
+
+    table = f"{sql_type}_{kind}"
+    with nodes[-1].connect() as connection:
+        connection.execute(f"CREATE TABLE {table} (id int PRIMARY KEY, v {sql_type}({size}))")
+        with connection.cursor().copy(f"COPY {table} FROM STDIN") as copy:
+            for at in range(ROWS):
+                copy.write_row((at, value()))
+        connection.execute(f"CREATE INDEX ON {table} USING hnsw (v {table}_ops); UPDATE {table} SET v = NULL WHERE id < 9")
+        share, read = measured(connection, table, [f"v {operator} '{value()}'" for _ in range(10)])
+        print(f"{table}: recall {share}")
+        assert share >= 0.9 and read > 0
+        assert connection.execute(f"SELECT problem FROM sharddb_check('{table}', 0)").fetchall() == []
