@@ -37,6 +37,17 @@ pub struct Query {
     pub shown: Option<Box<str>>,
 }
 
+impl Query {
+    /// The query whose one value is that of an expression for a row.
+    pub fn of_value(expr: &Expr, row: &[types::Datum]) -> Self {
+        let mut expr = expr.clone();
+        crate::visit::bind_row(&mut expr, row);
+        let fields = vec![Field { name: String::new(), sql_type: expr.sql_type(), origin: (0, 0) }];
+        let body = Relation::Project { input: Box::new(Relation::Unit), exprs: vec![expr], fields: fields.clone() };
+        Self { ctes: Vec::new(), body, fields, locks: Vec::new(), shown: None }
+    }
+}
+
 /// A WITH query.
 #[derive(Clone, Debug)]
 pub struct Cte {

@@ -17,4 +17,4 @@ pub use conditions::{condition_codes, condition_name};
 pub use extra_checks::ExtraCheck;
 pub use parser::parse;
 pub use reads::{names_in, only_computes};
-pub use texts::check_texts;
+pub use texts::parsed_texts;

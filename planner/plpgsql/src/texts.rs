@@ -125,10 +125,13 @@ fn target(target: &Target, visit: Visit<'_>) -> SqlResult<()> {
     Ok(())
 }
 
-/// The SQL in a PL/pgSQL function must at least be SQL.
-pub fn check_texts(function: &crate::tree::Function) -> SqlResult<()> {
+/// The SQL in a function, which must at least be SQL. An expression is a query of its value.
+pub fn parsed_texts(function: &crate::tree::Function) -> SqlResult<Vec<parser::Parsed>> {
+    let mut all = Vec::new();
     each_text(&function.block, &mut |text, is_statement| {
         let statement = if is_statement { text.text.clone() } else { format!("SELECT {}", text.text) };
-        parser::parse(&statement).map(drop).map_err(|error| error.of_inner_query(&statement))
-    })
+        all.extend(parser::parse(&statement).map_err(|error| error.of_inner_query(&statement))?);
+        Ok(())
+    })?;
+    Ok(all)
 }

@@ -229,7 +229,7 @@ impl Draft {
                 let conforms = self.eval.host.as_deref().and_then(|host| host.setting("standard_conforming_strings"));
                 let function =
                     plpgsql::parse(&parser::conforming_body(&routine.body, conforms.as_deref() == Some("off"))?)?;
-                plpgsql::check_texts(&function)?;
+                plpgsql::parsed_texts(&function)?;
                 self.check_types(&function.block)?;
                 report_shadowing(&self.eval, plpgsql::check(&function, &declared(routine))?)
             }

@@ -31,8 +31,8 @@ pub trait Host: Cursors {
     /// The same after a change.
     fn new_inner(&mut self) -> BoxFuture<'_, SqlResult<Arc<Inner>>>;
 
-    /// 57014 once the client no longer wants an answer.
-    fn check_cancelled(&self) -> SqlResult<()>;
+    /// Gives other tasks a turn. 57014 once the client no longer wants an answer.
+    fn pause(&mut self) -> BoxFuture<'_, SqlResult<()>>;
 
     /// Whether `standard_conforming_strings` is off.
     fn has_escapes(&self) -> bool;

@@ -10,6 +10,7 @@ mod callers;
 mod chain;
 mod frame;
 mod host;
+mod in_place;
 mod options;
 mod program;
 mod pure;

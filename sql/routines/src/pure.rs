@@ -1,20 +1,21 @@
-//! Functions that need no session: one expression in SQL, a query that reads no relation, or PL/pgSQL that can be [ready](Ready).
+//! Functions that need no session: one expression in SQL, a query that reads no relation, or PL/pgSQL that names none.
 
-use std::sync::Arc;
+use std::{ops::ControlFlow, sync::Arc};
 
 use catalog::Language;
 use executable::Work;
 use functions::EvalContext;
-use plan::{Expr, RoutineCall, Statement};
+use parser::Command;
+use plan::{Expr, RoutineCall, Statement, system_catalog::virtual_table};
 use query::interpreter::RowPlan;
 use resolver::BindContext;
 use sql_error::SqlResult;
+use sqlparser::ast;
 use types::Datum;
 
 use crate::{
     Inner,
-    program::{Program, signature},
-    run::Ready,
+    in_place::{InPlace, plan_in_place},
 };
 
 /// The planned body of such a function.
@@ -25,7 +26,7 @@ enum Body {
     Value(Expr),
     /// In SQL: a query of one column.
     Query(Box<RowPlan>),
-    PlPgSql(Box<Ready>),
+    PlPgSql(Box<(RoutineCall, InPlace)>),
 }
 
 impl PureBody {
@@ -39,10 +40,11 @@ impl PureBody {
         match &mut self.0 {
             Body::Value(value) => plan::eval(value, &[], &args, &inner.eval),
             Body::Query(query) => {
-                let row = query.run_in_place(&access::eval::Context { session: &inner.eval, params: &args })?;
-                Ok(row.and_then(|mut row| row.pop()).unwrap_or(Datum::Null))
+                let rows =
+                    query.run_in_place(&access::eval::Context { session: &inner.eval, params: &args }, Some(1))?;
+                Ok(rows.into_iter().next().and_then(|mut row| row.pop()).unwrap_or(Datum::Null))
             }
-            Body::PlPgSql(ready) => ready.call(args, inner),
+            Body::PlPgSql(body) => body.1.call(&body.0, args),
         }
     }
 }
@@ -51,11 +53,8 @@ impl Body {
     fn of(call: &RoutineCall, inner: &Arc<Inner>) -> SqlResult<Option<Self>> {
         let routine = &call.routine;
         if routine.language == Language::PlPgSql {
-            let program = Arc::new(Program::new(routine.oid, signature(routine), &routine.body)?);
-            if !program.may_compute() {
-                return Ok(None);
-            }
-            return Ok(Ready::new(call, &program, Arc::clone(inner))?.map(|ready| Self::PlPgSql(Box::new(ready))));
+            let is_pure = !routine.is_of_session() && names_no_relation(&plpgsql::parse(&routine.body)?, inner);
+            return Ok(is_pure.then(|| Self::PlPgSql(Box::new((call.clone(), InPlace::new(Arc::clone(inner)))))));
         }
         if routine.is_of_session() {
             return Ok(None);
@@ -70,12 +69,36 @@ impl Body {
                 values.pop().map(Self::Value)
             }
             (_, Statement::Query(query)) if query.fields.len() == 1 => {
-                let extent = |schema: &str, name: &str| pg_catalog::extent(context.catalog, schema, name);
-                RowPlan::of_given_rows(query, &extent).filter(RowPlan::reads_nothing).map(Box::new).map(Self::Query)
+                plan_in_place(query, inner).map(Box::new).map(Self::Query)
             }
             _ => None,
         })
     }
+}
+
+/// Whether each statement of a function is a query, and none reads what may be a relation. What EXECUTE runs shows only later.
+fn names_no_relation(function: &plpgsql::tree::Function, inner: &Inner) -> bool {
+    let is_relation = |name: &ast::ObjectName| {
+        let parts: Vec<_> = name.0.iter().filter_map(|part| part.as_ident()).map(parser::fold).collect();
+        let is_in = |schema: &str, name: &str| {
+            inner.snapshot.catalog.relation(schema, name).is_some() || virtual_table(schema, name).is_some()
+        };
+        match &parts[..] {
+            [name] => inner.eval.search_path.iter().any(|schema| is_in(schema, name)) || is_in("pg_catalog", name),
+            [.., schema, name] => is_in(schema, name),
+            [] => false,
+        }
+    };
+    let reads_nothing = |parsed: &parser::Parsed| match parsed.command() {
+        Command::Sql(statement) if matches!(**statement, ast::Statement::Query(_)) => parsed.with_stack(|| {
+            parser::visit::visit_relations(&**statement, |name| {
+                if is_relation(name) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            })
+            .is_continue()
+        }),
+        _ => false,
+    };
+    plpgsql::parsed_texts(function).is_ok_and(|texts| texts.iter().all(reads_nothing))
 }
 
 /// Whether an expression needs no session but for functions that only compute.

@@ -44,8 +44,12 @@ pub trait Host:
     /// Changes a parameter as SET does; answers its new value.
     fn set_setting(&self, name: &str, value: &str, local: bool) -> SqlResult<String>;
     /// Tells the client something that is no error.
+    fn tell(&self, notice: sql_error::Notice) {
+        let _ = notice;
+    }
+    /// The same as a warning.
     fn warn(&self, message: sql_error::SqlError) {
-        let _ = message;
+        self.tell(sql_error::Notice { severity: sql_error::Severity::Warning, message });
     }
     /// Where the client is; `None` if it is in the same process.
     fn client(&self) -> Option<std::net::SocketAddr> {

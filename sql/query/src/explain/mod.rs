@@ -18,10 +18,9 @@ use optimizer::ir::Column;
 pub(crate) use self::{
     deparse::{deparse, deparse_aggregate, deparse_all, deparse_keys, output_column, qualified_columns},
     hidden::folds_hidden_values,
-    path::index_note,
 };
 pub use self::{
-    path::{path_note, point_note},
+    path::{index_note, path_note, point_note},
     written::{xml, yaml},
 };
 use crate::scan::ShardScanExec;

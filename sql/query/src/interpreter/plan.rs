@@ -173,7 +173,7 @@ impl RowPlan {
     ///
     /// # Errors
     /// 54000 past the budget, and what an expression answers.
-    pub fn run_in_place(&self, context: &eval::Context<'_>) -> SqlResult<Option<Vec<Datum>>> {
+    pub fn run_in_place(&self, context: &eval::Context<'_>, wanted: Option<usize>) -> SqlResult<Vec<Vec<Datum>>> {
         let params = context.params.get(..self.parameters).ok_or_else(|| SqlError::internal("too few parameters"))?;
         let (spent, frames) = (Spent::default(), [Frame::new(params.to_vec())]);
         let run = Run {
@@ -184,10 +184,10 @@ impl RowPlan {
             profile: None,
             suspended: &Suspended::default(),
         };
-        let wanted = self.tail.is_empty().then_some(1);
+        let wanted = wanted.filter(|_| self.tail.is_empty());
         // Without tables it waits only to let other tasks run.
         match tokio::task::coop::unconstrained(run.rows(&self.root, &frames, wanted)).now_or_never() {
-            Some(Ok(mut found)) => Ok(self.tail.run(found.swap_remove(0).rows, context)?.into_iter().next()),
+            Some(Ok(mut found)) => self.tail.run(found.swap_remove(0).rows, context),
             Some(Err(Stop::Read(error) | Stop::Evaluation(error))) => Err(error),
             Some(Err(Stop::TooMany)) => {
                 let message = "a function in an index, a generated column or a domain processes too many rows";

@@ -260,8 +260,7 @@ impl Run {
         self.busy += 1;
         if self.busy >= crate::run::PATIENCE {
             self.busy = 0;
-            session.check_cancelled()?;
-            Box::pin(governor::yield_now()).await;
+            session.pause().await?;
         }
         Ok(())
     }

@@ -132,7 +132,7 @@ pub fn run_anonymous<'s>(session: &'s mut dyn Host, body: &'s str) -> BoxFuture<
             name.clone(),
             &parser::conforming_body(body, session.has_escapes())?,
         )?);
-        plpgsql::check_texts(&program.function)?;
+        plpgsql::parsed_texts(&program.function)?;
         let variables = vec!["found".to_owned()];
         plpgsql::check(
             &program.function,
@@ -244,8 +244,7 @@ impl Run {
             self.busy += 1;
             if self.busy >= PATIENCE {
                 self.busy = 0;
-                session.check_cancelled()?;
-                Box::pin(governor::yield_now()).await;
+                session.pause().await?;
             }
             self.running = Some((statement.line, statement.name()));
             session.move_caller(self.caller, self.running, sql_of(statement));

@@ -29,7 +29,7 @@ use proto::kv::ForgetStatements;
 use settings::{
     Gate, RoleSwitch, Settings, Shortcut, Shortcuts, cluster_value, identity::Identities, parameter, show_value,
 };
-use sql_error::{Notice, Severity, SqlError, SqlResult, SqlState};
+use sql_error::{Notice, SqlError, SqlResult, SqlState};
 use types::{Datum, Oid, SqlType};
 
 use crate::{
@@ -366,8 +366,8 @@ impl Host for SessionHost {
         self.settings.lock().show(name).map(|(_, value)| value)
     }
 
-    fn warn(&self, message: SqlError) {
-        self.tell(Notice { severity: Severity::Warning, message });
+    fn tell(&self, notice: Notice) {
+        SessionHost::tell(self, notice);
     }
 
     fn client(&self) -> Option<SocketAddr> {

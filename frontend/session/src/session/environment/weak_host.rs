@@ -52,8 +52,8 @@ impl Host for WeakHost {
         self.0.upgrade()?.server()
     }
 
-    fn warn(&self, message: SqlError) {
-        self.0.upgrade().inspect(|host| host.warn(message));
+    fn tell(&self, notice: sql_error::Notice) {
+        self.0.upgrade().inspect(|host| host.tell(notice));
     }
 
     fn function_state(&self) -> Option<Arc<FunctionState>> {

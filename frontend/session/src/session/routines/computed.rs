@@ -2,7 +2,8 @@
 //! domains.
 //!
 //! They do nothing but compute: one expression in SQL, which may call others of them, a query that reads no relation, or a
-//! PL/pgSQL function without SQL. Whoever defines an index or a domain is refused others, so a call fails only when the function has become another one since.
+//! PL/pgSQL function whose queries read none. Whoever defines an index or a domain is refused others, so a call fails only for
+//! what EXECUTE runs, what a PL/pgSQL function calls, or when the function has become another one since.
 
 use std::sync::{
     Arc,
@@ -83,7 +84,7 @@ impl SessionHost {
             Arc::ptr_eq(&known.routine, call.routine)
                 && known.types == call.types
                 && known.collation.as_deref() == call.collation
-                && known.inner.eval.user == env.user
+                && known.inner.eval.user == acting_user(env, call, &snapshot)
                 && known.inner.is_of(&snapshot, generation)
         });
         match kept {
@@ -98,11 +99,7 @@ impl SessionHost {
         call: CatalogCall<'_>,
         (snapshot, generation): (Arc<Snapshot>, u64),
     ) -> SqlResult<Option<Computed>> {
-        // To act as somebody else takes a session.
-        if call.routine.security_definer {
-            return Ok(None);
-        }
-        let mut eval = env.clone();
+        let mut eval = EvalContext { user: acting_user(env, call, &snapshot), ..env.clone() };
         if !call.routine.settings.is_empty() {
             let mut settings = self.settings.lock().clone();
             self.gate(&snapshot.catalog).enter_routine(&mut settings, &call.routine.settings)?;
@@ -113,6 +110,11 @@ impl SessionHost {
         let body = PureBody::of(&RoutineCall::of_value(call), &inner)?;
         Ok(body.map(|body| Computed { routine, types, collation: call.collation.map(str::to_owned), inner, body }))
     }
+}
+
+fn acting_user(env: &EvalContext, call: CatalogCall<'_>, snapshot: &Snapshot) -> Arc<str> {
+    let owner = snapshot.catalog.get(call.routine.owner).filter(|_| call.routine.security_definer);
+    owner.map_or_else(|| Arc::clone(&env.user), |owner| owner.name().into())
 }
 
 impl ComputedFunctions {

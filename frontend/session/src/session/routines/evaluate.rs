@@ -4,7 +4,7 @@
 
 use access::{eval::Over, stack::Deep};
 use plan::{
-    Expr, Field, Query, Relation,
+    Expr, Query,
     walk::{children_mut, needs_session},
 };
 use sql_error::{SqlError, SqlResult, SqlState};
@@ -103,12 +103,7 @@ impl Session {
 
     /// An expression with subqueries as the one value of a query of its own, in which WITH may have named others.
     async fn asked(&mut self, expr: &Expr, over: Over<'_>) -> SqlResult<Datum> {
-        let mut expr = expr.clone();
-        plan::visit::bind_row(&mut expr, over.row);
-        let fields = vec![Field { name: String::new(), sql_type: expr.sql_type(), origin: (0, 0) }];
-        let body = Relation::Project { input: Box::new(Relation::Unit), exprs: vec![expr], fields: fields.clone() };
-        let query = Query { ctes: Vec::new(), body, fields, locks: Vec::new(), shown: None };
-        self.single_value(&query, over.params).await
+        self.single_value(&Query::of_value(expr, over.row), over.params).await
     }
 
     /// The one value of a query's one row; NULL without a row.

@@ -36,8 +36,12 @@ impl Host for Session {
         self.state.host.settings.lock().effective().has_escapes
     }
 
-    fn check_cancelled(&self) -> SqlResult<()> {
-        self.cancel.check()
+    fn pause(&mut self) -> BoxFuture<'_, SqlResult<()>> {
+        Box::pin(async {
+            self.cancel.check()?;
+            governor::yield_now().await;
+            Ok(())
+        })
     }
 
     fn value<'s>(&'s mut self, expr: &'s Expr, over: Over<'s>) -> Deep<'s, SqlResult<Datum>> {
