@@ -11,7 +11,7 @@ use catalog::{
 use functions::{Extensions, builtin};
 use plan::CreateIndex;
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::{Oid, SqlType};
+use types::{Oid, SqlType, UserType};
 
 use crate::{
     Changes,
@@ -140,6 +140,9 @@ fn comparison(
     extensions: Extensions,
 ) -> SqlResult<(Option<String>, Oid)> {
     let (key, given) = (sql_type.base().oid, operator_class(method, sql_type, class, extensions)?);
+    if key.user_type() == Some(UserType::Base) {
+        return of_extension(method, key, name).map(|operator| (given, operator));
+    }
     let operator = builtin::operator_between(name, key).ok_or_else(|| {
         let shown = types::type_names::type_name(sql_type.declared());
         let message = format!("operator does not exist: {shown} {name} {shown}");
@@ -170,12 +173,31 @@ fn comparison(
         .with_detail("The exclusion operator must be related to the index operator class for the constraint."))
 }
 
+/// The operators of extensions have no OIDs. An exclusion is checked by its operator's name, so that of arrays stands in.
+fn of_extension(method: IndexMethod, key: Oid, name: &str) -> SqlResult<Oid> {
+    let sql_type = SqlType::new(key);
+    functions::resolve_operator(if name == "!=" { "<>" } else { name }, Some(sql_type), sql_type)?;
+    let is_member = matches!(
+        (method, key, name),
+        (IndexMethod::Btree | IndexMethod::Hash, _, "=")
+            | (IndexMethod::Gist, Oid::LTREE | Oid::CUBE, "=")
+            | (IndexMethod::Gist, Oid::CUBE, "&&")
+    );
+    builtin::operator_between(name, Oid::ANYARRAY).filter(|_| is_member).map(|operator| operator.oid).ok_or_else(|| {
+        let shown = types::type_names::type_name(key);
+        let message =
+            format!("operator {name}({shown},{shown}) is not a member of the operator family for {}", method.name());
+        SqlError::new(SqlState::WrongObjectType, message)
+            .with_detail("The exclusion operator must be related to the index operator class for the constraint.")
+    })
+}
+
 /// Operators of an exclusion follow the types of what they compare.
 pub(crate) fn retype_exclusion(index: &mut IndexDescriptor, table: &TableDescriptor) -> SqlResult<()> {
     for (key, operator) in index.columns.iter().zip(&mut index.exclusion) {
         let Some(sql_type) = key.sql_type(table) else { continue };
         let name = builtin::operator(*operator).map_or("", |operator| operator.name);
-        let extensions = Extensions::named(builtin::BTREE_GIST);
+        let extensions = Extensions::named(builtin::BTREE_GIST).with(Extensions::of(&[sql_type]));
         *operator = comparison(index.method, sql_type, (key.operator_class.as_deref(), name), extensions)?.1;
     }
     Ok(())

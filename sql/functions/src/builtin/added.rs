@@ -185,6 +185,7 @@ static CLASSES: LazyLock<Vec<AddedClass>> = LazyLock::new(|| {
         .chain(OF_HALFVEC)
         .chain(OF_BITS)
         .chain(OF_SPARSEVEC)
+        .chain([("ltree", IndexMethod::Hash, "hash_ltree_ops", Oid::LTREE, true)])
         .zip(0..)
         .map(class)
         .collect()

@@ -34,7 +34,10 @@ fn every_class() -> impl Iterator<Item = &'static OperatorClass> {
 pub fn default_operator_class(method: IndexMethod, key: Oid) -> Option<&'static OperatorClass> {
     let of =
         |input: Oid| every_class().find(|class| class.method == method.oid() && class.default && class.input == input);
-    stand_ins(key).find_map(of)
+    // As in PostgreSQL, citext takes the classes of text where it has none. These two methods store nothing.
+    let as_text =
+        (key == Oid::CITEXT && matches!(method, IndexMethod::Brin | IndexMethod::Spgist)).then_some(Oid::TEXT);
+    stand_ins(key).chain(as_text).find_map(of)
 }
 
 /// The class of this name.

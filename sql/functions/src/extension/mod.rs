@@ -239,7 +239,7 @@ impl Extensions {
     }
 
     /// Those that the types of arguments belong to.
-    pub(crate) fn of(args: &[SqlType]) -> Self {
+    pub fn of(args: &[SqlType]) -> Self {
         let own = args.iter().map(|arg| arg.oid).filter(|oid| oid.is_user_defined());
         own.map(Self::of_type).fold(Self::default(), Self::with)
     }

@@ -146,7 +146,15 @@ pub(super) fn exclusion(
 ) -> Option<String> {
     let keys = index.columns.iter().zip(&index.exclusion).map(|(column, operator)| {
         let key = decorated(env, table, index, column, pretty)?;
-        Some(format!("{key} WITH {}", builtin::operator(*operator)?.name))
+        let (name, sql_type) = (builtin::operator(*operator)?.name, column.sql_type(table)?.base());
+        let symbol = match sql_type.oid.user_type() {
+            Some(types::UserType::Base) => crate::shown::operator(
+                crate::resolve_operator(name, Some(sql_type), sql_type).ok()?.function,
+                &env.format,
+            ),
+            _ => name.to_owned(),
+        };
+        Some(format!("{key} WITH {symbol}"))
     });
     let keys: Option<Vec<String>> = keys.collect();
     let mut out = format!("EXCLUDE USING {} ({})", index.method.name(), keys?.join(", "));
