@@ -123,9 +123,13 @@ def objects() -> Iterator[Cell]:
         yield from of_kind(Kind(word, catalog, prefix, f"CREATE EXTENSION {extension}", name), f"member {word} {name}")
 
 
-TYPES = """bool int2 int4 int8 float4 float8 numeric money oid "char" name text varchar(9) char(3) bytea bit(3) varbit date time timetz timestamp
-timestamptz interval uuid inet cidr macaddr macaddr8 json jsonb jsonpath xml tsvector tsquery point box circle polygon int4range tstzrange int4multirange
-pg_lsn int[] text[] pair mood label floats citext hstore ltree cube""".split()
+TYPES = [
+    "bool", "int2", "int4", "int8", "float4", "float8", "numeric", "money", "oid", '"char"', "name", "text", "varchar(9)",
+    "char(3)", "bytea", "bit(3)", "varbit", "date", "time", "timetz", "timestamp", "timestamptz", "interval", "uuid", "inet",
+    "cidr", "macaddr", "macaddr8", "json", "jsonb", "jsonpath", "xml", "tsvector", "tsquery", "point", "box", "circle", "polygon",
+    "int4range", "tstzrange", "int4multirange", "pg_lsn", "int[]", "text[]", "pair", "mood", "label", "floats", "citext",
+    "hstore", "ltree", "cube",
+]
 
 COLUMN_OPTIONS = [
     *(f"STORAGE {storage}" for storage in ("PLAIN", "EXTERNAL", "EXTENDED", "MAIN", "DEFAULT")),
@@ -168,7 +172,7 @@ UNION ALL SELECT concat_ws(' ', sequencename, start_value) FROM pg_sequences WHE
 
 
 def likes() -> Iterator[Cell]:
-    options = "COMMENTS COMPRESSION CONSTRAINTS DEFAULTS GENERATED IDENTITY INDEXES STATISTICS STORAGE ALL".split()
+    options = ["COMMENTS", "COMPRESSION", "CONSTRAINTS", "DEFAULTS", "GENERATED", "IDENTITY", "INDEXES", "STATISTICS", "STORAGE", "ALL"]
     for option, form in product(options, ["INCLUDING {}", "INCLUDING ALL EXCLUDING {}", "INCLUDING COMMENTS INCLUDING {}"]):
         yield Cell(f"LIKE {form.format(option)}", f"{MODEL}; CREATE TABLE it (LIKE model {form.format(option)})", COPIED)
 
@@ -239,8 +243,9 @@ STANDINGS = {
     "all attributes": "ALTER ROLE actor CREATEROLE CREATEDB REPLICATION BYPASSRLS; GRANT other TO actor WITH ADMIN OPTION",
     "inherited ADMIN": "CREATE ROLE admins; GRANT other TO admins WITH ADMIN OPTION; GRANT admins TO actor",
 }
+ATTRIBUTES = ["LOGIN", "SUPERUSER", "CREATEDB", "NOCREATEDB", "CREATEROLE", "REPLICATION", "BYPASSRLS"]
 ON_ROLES = [
-    *(f"{verb} {attribute}" for verb in ("CREATE ROLE it", "ALTER ROLE other") for attribute in "LOGIN SUPERUSER CREATEDB NOCREATEDB CREATEROLE REPLICATION BYPASSRLS".split()),
+    *(f"{verb} {attribute}" for verb in ("CREATE ROLE it", "ALTER ROLE other") for attribute in ATTRIBUTES),
     "CREATE ROLE it IN ROLE other",
     "CREATE ROLE it ROLE third ADMIN other",
     "SET createrole_self_grant = 'set, inherit'; CREATE ROLE it",
