@@ -8,7 +8,10 @@ use catalog::{
     check_functions::{AMCHECK, amcheck_functions},
     rights::{DefaultScope, Privileges},
 };
-use functions::{Extension, LO, MODDATETIME, builtin, extension_named};
+use functions::{
+    Extension, LO, MODDATETIME, builtin, extension_named,
+    members::{self, Member},
+};
 use plan::{DomainDefinition, ExtensionChange, QualifiedName, TypeDefinition};
 use proto::ClusterVersion;
 use sql_error::{SqlError, SqlResult, SqlState};
@@ -29,6 +32,9 @@ use crate::{
 
 /// The catalog of extensions, as comments name it.
 pub(crate) const EXTENSIONS: Oid = Oid(3079);
+
+/// Likewise that of functions.
+pub(crate) const FUNCTIONS: Oid = Oid(1255);
 
 /// The one that brings a dictionary.
 const UNACCENT: &str = "unaccent";
@@ -237,6 +243,9 @@ impl Changes<'_> {
         self.remove_comments(extension);
         if let Some(name) = self.draft.extension_of(schema, extension).map(|found| found.name.clone()) {
             self.forget_member_acls(&name)?;
+            members::all()
+                .filter(|member| member.extension == name)
+                .for_each(|member| self.remove_comments(member.function.oid));
         }
         self.change_schema(schema, |schema| schema.extensions.retain(|known| known.oid != extension))
     }
@@ -254,7 +263,22 @@ impl Draft {
         Ok((schema, found.clone()))
     }
 
-    /// The same for COMMENT, which takes the one that is there from the start too.
+    /// The compiled-in function that a name means, if it does: 42501 if its extension is another's.
+    pub(crate) fn owned_member_function(&self, name: &plan::RoutineName) -> SqlResult<Option<&'static Member>> {
+        let member = crate::system_grants::member_named(name, &self.catalog).and_then(members::get);
+        member.map(|member| self.owned_extension(member.extension).map(|_| member)).transpose()
+    }
+
+    /// 2BP01 for the dictionary of an extension.
+    pub(crate) fn check_no_member_dictionary(&self, oid: Oid) -> SqlResult<()> {
+        let dictionary = self.catalog.extension(UNACCENT).and_then(|(schema, _)| self.dictionary_of(schema, UNACCENT));
+        match dictionary.filter(|known| known.oid == oid) {
+            Some(known) => Err(required_by(&format!("text search dictionary {}", known.name), UNACCENT)),
+            None => Ok(()),
+        }
+    }
+
+    /// An extension for COMMENT, which takes the one that is there from the start too.
     pub(crate) fn commented_extension(&self, name: &str) -> SqlResult<Oid> {
         match name {
             PLPGSQL if self.actor.superuser => Ok(functions::PLPGSQL_EXTENSION),
@@ -360,6 +384,15 @@ fn is_needed(
     };
     class.and_then(builtin::extension_of_class) == Some(extension.name)
         || key.expression.as_ref().is_some_and(|key| extension.is_called_in(&key.text))
+}
+
+/// 2BP01 for a member that is to be dropped alone.
+pub(crate) fn required_by(member: &str, extension: &str) -> SqlError {
+    SqlError::new(
+        SqlState::DependentObjectsStillExist,
+        format!("cannot drop {member} because extension {extension} requires it"),
+    )
+    .with_hint(format!("You can drop extension {extension} instead."))
 }
 
 /// 22023 for a version that there is not.

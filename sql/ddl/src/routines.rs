@@ -12,6 +12,7 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Oid, SqlType, quote::quote_identifier, type_names::format_type};
 
 use super::Draft;
+use crate::extensions::{FUNCTIONS, required_by};
 use crate::{Changes, depend::Target, languages::language_name};
 
 impl Changes<'_> {
@@ -121,6 +122,9 @@ impl Changes<'_> {
     ) -> SqlResult<()> {
         let mut roots = Vec::with_capacity(routines.len());
         for name in routines {
+            if let Some(member) = self.draft.owned_member_function(name)? {
+                return Err(required_by(&format!("function {}", member.function.name), member.extension));
+            }
             if let Some(routine) = self.named_routine(name, if_exists)? {
                 self.draft.rights().check_owns(&Descriptor::Routine(Arc::clone(&routine)))?;
                 if name.word == RoutineWord::Function && routine.kind == RoutineKind::Aggregate {
@@ -128,10 +132,7 @@ impl Changes<'_> {
                     return Err(is_aggregate(&routine).with_hint(hint));
                 }
                 if let Some(extension) = self.draft.extension_with_routine(routine.oid) {
-                    let message =
-                        format!("cannot drop function {} because extension {extension} requires it", routine.name);
-                    return Err(SqlError::new(SqlState::DependentObjectsStillExist, message)
-                        .with_hint(format!("You can drop extension {extension} instead.")));
+                    return Err(required_by(&format!("function {}", routine.name), extension));
                 }
                 roots.push(Target::Routine(routine.oid));
             }
@@ -143,6 +144,17 @@ impl Changes<'_> {
     pub(crate) async fn alter_routine(&mut self, name: &RoutineName, change: &RoutineChange) -> SqlResult<()> {
         if let RoutineChange::Owner(role) = change {
             self.draft.role_named(role)?;
+        }
+        if let Some(member) = self.draft.owned_member_function(name)? {
+            let RoutineChange::Comment(text) = change else {
+                return Err(SqlError::unsupported(format!(
+                    "altering a function of the extension {}",
+                    member.extension
+                )));
+            };
+            return self
+                .put_comment(FUNCTIONS, member.function.oid, 0, text.as_deref().filter(|text| !text.is_empty()))
+                .await;
         }
         let Some(found) = self.named_routine(name, false)? else { return Ok(()) };
         self.draft.rights().check_owns(&Descriptor::Routine(Arc::clone(&found)))?;

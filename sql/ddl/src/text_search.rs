@@ -225,7 +225,10 @@ impl Changes<'_> {
         let mut roots = Vec::with_capacity(names.len());
         for name in names {
             match self.draft.owned_search_object(kind, name) {
-                Ok((schema, oid)) => roots.push(Target::SearchObject(schema, oid)),
+                Ok((schema, oid)) => {
+                    self.draft.check_no_member_dictionary(oid)?;
+                    roots.push(Target::SearchObject(schema, oid));
+                }
                 Err(error) if error.state() == SqlState::FeatureNotSupported => {
                     let shown = format!("{} {}", kind.word(), name.last().map_or("", String::as_str));
                     let message = format!("cannot drop {shown} because it is required by the database system");

@@ -58,9 +58,15 @@ impl Resolver<'_> {
         match (word, of) {
             ("operator class" | "operator family", Some(method)) => {
                 let method = method.concat();
-                if IndexMethod::of_name(&method).is_none() {
+                let Some(known) = IndexMethod::of_name(&method) else {
                     let message = format!("access method \"{method}\" does not exist");
                     return Err(SqlError::new(SqlState::UndefinedObject, message));
+                };
+                if let Some(extension) = self.extension_of_class(known, parts) {
+                    let message = format!(
+                        "cannot drop {word} {name} for access method {method} because extension {extension} requires it"
+                    );
+                    return Err(SqlError::new(SqlState::DependentObjectsStillExist, message));
                 }
                 message.push_str(&format!(" for access method \"{method}\""));
             }

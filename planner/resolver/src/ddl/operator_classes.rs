@@ -162,7 +162,12 @@ impl Resolver<'_> {
     pub(crate) fn operator_object(&self, object: &RawOperatorObject) -> SqlResult<(OperatorKind, (Oid, Oid))> {
         let (kind, word, name, method) = match object {
             RawOperatorObject::Operator(raw) => {
-                let found = self.existing_operator(raw, false)?;
+                let found = self.existing_operator(raw, false).map_err(|error| match error.state() {
+                    SqlState::DependentObjectsStillExist => {
+                        SqlError::unsupported("altering or commenting on a compiled-in operator")
+                    }
+                    _ => error,
+                })?;
                 let found = found.map_err(|(state, message)| SqlError::new(state, message))?;
                 return Ok((OperatorKind::Operator, found));
             }
@@ -185,7 +190,20 @@ impl Resolver<'_> {
         };
         let method = method_named(method)?;
         let found = self.own_class_or_family(kind, method, name);
-        found.map(|found| (kind, found)).ok_or_else(|| undefined(word, name, method))
+        found.map(|found| (kind, found)).ok_or_else(|| match self.extension_of_class(method, name) {
+            Some(extension) => SqlError::unsupported(format!(
+                "altering or commenting on an operator {word} of the extension {extension}"
+            )),
+            None => undefined(word, name, method),
+        })
+    }
+
+    /// The extension of the database that has an operator class, and a family, of this name.
+    pub(crate) fn extension_of_class(&self, method: IndexMethod, name: &[String]) -> Option<&'static str> {
+        let extension =
+            functions::builtin::extension_of_class(functions::builtin::operator_class_named(method, name.last()?)?)?;
+        let (home, _) = self.catalog().extension(extension)?;
+        self.schemas_of(name).any(|schema| schema.oid == home).then_some(extension)
     }
 
     /// Where a name is looked for, in order.

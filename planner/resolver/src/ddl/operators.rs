@@ -162,6 +162,19 @@ impl Resolver<'_> {
             let message = format!("cannot drop operator {signature} because it is required by the database system");
             return Err(SqlError::new(SqlState::DependentObjectsStillExist, message));
         }
+        let is_wanted =
+            |home: Oid| name.schema.as_deref().is_none_or(|wanted| self.catalog().schema_name(home) == Some(wanted));
+        let functions = functions::extension_functions()
+            .filter(|known| known.operator == Some(&name.name) && known.args == operands);
+        let mut members = functions.filter_map(|known| {
+            functions::members::get(functions::members::with_signature(known.name, known.args, None)?)
+        });
+        if let Some(member) = members.find(|member| member.schema(self.catalog()).is_some_and(is_wanted)) {
+            let signature = format!("{}({},{})", name.name, shown(left), shown(right));
+            let message =
+                format!("cannot drop operator {signature} because extension {} requires it", member.extension);
+            return Err(SqlError::new(SqlState::DependentObjectsStillExist, message));
+        }
         let spaced = format!("{} {} {}", shown(left), raw.name.join("."), shown(right));
         let message = match if_exists {
             true => format!("operator {} does not exist", raw.name.join(".")),
