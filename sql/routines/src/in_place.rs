@@ -19,11 +19,14 @@ use crate::{Callers, Cursors, DynamicParameters, ErrorContext, Host, Inner, Prog
 
 /// Cursors that one call may have open.
 const CURSORS_MAX: usize = 64;
+/// Statements whose plans are kept from call to call. Further ones are planned each time.
+const PLANS_MAX: usize = 32;
 
 pub(crate) struct InPlace {
     inner: Arc<Inner>,
     programs: Programs,
     callers: Callers,
+    plans: Vec<(Arc<Plan>, Arc<RowPlan>)>,
     cursors: HashMap<String, (Arc<[Field]>, Walk)>,
     named_cursors: usize,
     /// Once it has refused something, no handler may hide that: the function would answer another value than elsewhere.
@@ -37,13 +40,13 @@ fn done<'f, T: Send + 'f>(value: T) -> BoxFuture<'f, T> {
 /// The plan of a query, if that reads no relation.
 pub(crate) fn plan_in_place(query: &Query, inner: &Inner) -> Option<RowPlan> {
     let extent = |schema: &str, name: &str| pg_catalog::extent(&inner.snapshot.catalog, schema, name);
-    RowPlan::of_given_rows(query, &extent).filter(RowPlan::reads_nothing)
+    RowPlan::of_in_place(query, &extent)
 }
 
 impl InPlace {
     pub(crate) fn new(inner: Arc<Inner>) -> Self {
-        let (programs, callers, cursors) = Default::default();
-        Self { inner, programs, callers, cursors, named_cursors: 0, has_refused: false }
+        let (programs, callers, plans, cursors) = Default::default();
+        Self { inner, programs, callers, plans, cursors, named_cursors: 0, has_refused: false }
     }
 
     pub(crate) fn call(&mut self, call: &RoutineCall, args: Vec<Datum>) -> SqlResult<Datum> {
@@ -61,8 +64,23 @@ impl InPlace {
         Err(SqlError::unsupported("a statement that does more than compute, in a function of an index or a domain"))
     }
 
-    fn rows(&mut self, query: &Query, params: &[Datum], wanted: Option<usize>) -> SqlResult<Vec<Vec<Datum>>> {
-        let Some(plan) = plan_in_place(query, &self.inner) else { return self.refuse() };
+    fn planned(&mut self, query: &Query) -> SqlResult<Arc<RowPlan>> {
+        plan_in_place(query, &self.inner).map_or_else(|| self.refuse(), |plan| Ok(Arc::new(plan)))
+    }
+
+    /// Keeps the plan of a statement, unless EXECUTE has made it.
+    fn planned_statement(&mut self, plan: &Arc<Plan>, query: &Query, is_dynamic: bool) -> SqlResult<Arc<RowPlan>> {
+        if let Some((_, kept)) = self.plans.iter().find(|(known, _)| Arc::ptr_eq(known, plan)) {
+            return Ok(Arc::clone(kept));
+        }
+        let planned = self.planned(query)?;
+        if !is_dynamic && self.plans.len() < PLANS_MAX {
+            self.plans.push((Arc::clone(plan), Arc::clone(&planned)));
+        }
+        Ok(planned)
+    }
+
+    fn rows(&mut self, plan: &RowPlan, params: &[Datum], wanted: Option<usize>) -> SqlResult<Vec<Vec<Datum>>> {
         let rows = plan.run_in_place(&access::eval::Context { session: &self.inner.eval, params }, wanted);
         self.note(rows)
     }
@@ -81,14 +99,21 @@ impl InPlace {
     }
 
     fn only_value(&mut self, query: &Query, params: &[Datum]) -> SqlResult<Datum> {
-        match &mut self.rows(query, params, Some(2))?[..] {
+        let plan = self.planned(query)?;
+        match &mut self.rows(&plan, params, Some(2))?[..] {
             [] => Ok(Datum::Null),
             [row] => Ok(row.swap_remove(0)),
             _ => Err(SqlError::new(SqlState::CardinalityViolation, "query returned more than one row")),
         }
     }
 
-    fn executed(&mut self, plan: &Plan, params: &[Datum], taken: Option<usize>) -> SqlResult<Executed> {
+    fn executed(
+        &mut self,
+        plan: &Arc<Plan>,
+        params: &[Datum],
+        taken: Option<usize>,
+        is_dynamic: bool,
+    ) -> SqlResult<Executed> {
         plan.check_allowed()?;
         let Statement::Query(query) = &plan.statement else { return self.refuse() };
         let rows = match &plan.work {
@@ -97,7 +122,10 @@ impl InPlace {
                 let values = values.iter().map(|value| self.computed(value, Over { row, params, eval: &inner.eval }));
                 vec![values.collect::<SqlResult<_>>()?]
             }
-            _ => self.rows(query, params, taken)?,
+            _ => {
+                let planned = self.planned_statement(plan, query, is_dynamic)?;
+                self.rows(&planned, params, taken)?
+            }
         };
         let tag = CommandTag::Select(rows.len() as u64);
         Ok(Executed::Rows { fields: query.fields.clone().into(), rows: RowStream::ready(rows, tag) })
@@ -108,7 +136,7 @@ impl InPlace {
         let context = BindContext { catalog: &inner.snapshot.catalog, eval: &inner.eval };
         for tree in parser::parse(text)? {
             let plan = inner.plan(binder::bind_inside(&tree, &context, &[], Some(known))?, tree.text())?;
-            answer = self.executed(&plan, params, None)?;
+            answer = self.executed(&Arc::new(plan), params, None, true)?;
         }
         Ok(answer)
     }
@@ -163,7 +191,7 @@ impl Host for InPlace {
         params: &'s [Datum],
         taken: Option<usize>,
     ) -> BoxFuture<'s, SqlResult<Executed>> {
-        done(self.executed(plan, params, taken))
+        done(self.executed(plan, params, taken, false))
     }
 
     fn defer<'s>(

@@ -80,6 +80,8 @@ enum Demand {
     All,
     First,
     Given,
+    /// The same where there is no other way to run it, so that it calls functions of the catalog where they stand.
+    InPlace,
     VectorSearch,
     Subquery,
 }
@@ -99,6 +101,11 @@ impl RowPlan {
     /// The same for a query over a few given rows, which need not read any table.
     pub fn of_given_rows(query: &Query, extent: Extents<'_>) -> Option<Self> {
         Self::new(query, &[], extent, Demand::Given)
+    }
+
+    /// The same for a query that is to [run in place](Self::run_in_place).
+    pub fn of_in_place(query: &Query, extent: Extents<'_>) -> Option<Self> {
+        Self::new(query, &[], extent, Demand::InPlace).filter(Self::reads_nothing)
     }
 
     fn new(query: &Query, keys: &[usize], extent: Extents<'_>, demand: Demand) -> Option<Self> {
@@ -135,7 +142,9 @@ impl RowPlan {
         let mut survey = Survey::default();
         survey.visit(&rel)?;
         let (reads_catalog, reads_tables) = (survey.reads_catalog, !survey.scans.is_empty());
-        if (!reads_tables && !reads_catalog && demand != Demand::Given) || survey.is_foreign(&mut rel, demand) {
+        if (!reads_tables && !reads_catalog && !matches!(demand, Demand::Given | Demand::InPlace))
+            || survey.is_foreign(&mut rel, demand)
+        {
             return None;
         }
         let tables = survey.scans.iter().flat_map(Scan::tables).cloned().collect();
@@ -383,6 +392,7 @@ impl Survey {
         rewrite_rel(rel, 0, &mut |expr, _| {
             is_foreign |= any(expr, &mut |node| match node {
                 Expr::Routine(_) if matches!(demand, Demand::First | Demand::VectorSearch | Demand::Subquery) => true,
+                Expr::Routine(call) if demand == Demand::InPlace => call.in_place().is_none(),
                 Expr::Routine(call) => !self.scans.iter().any(|scan| computes_in_place(call, &scan.shapes)),
                 // TABLESAMPLE has drawn its seed for one execution.
                 Expr::Call { function, .. } if std::ptr::eq(*function, functions::row_is_sampled()) => true,
