@@ -118,13 +118,11 @@ impl Binder<'_> {
         let named = keys.iter().filter_map(item_of_key).map(|item| exprs[item].clone()).chain(groups).collect();
         (relation, width) = windowed(relation, width, windows, named, &mut exprs, &mut sets)?;
         let limits = self.limits(query, &scope)?;
-        // Whoever reads these columns may ask for the fields of a row.
-        for (field, expr) in fields.iter_mut().zip(&exprs).filter(|(_, expr)| matches!(expr, Expr::Row(_))) {
-            field.sql_type = self.row_type(self.shape_of(expr).unwrap_or_default());
-        }
+        self.type_rows(&exprs, &mut fields);
+        let needed = distinct.items(visible).into_iter().chain(keys.iter().filter_map(item_of_key)).collect();
+        let untyped = take_untyped(&mut exprs[..visible], &mut fields, &needed);
         let mut late = Late::default();
         if query.locks.is_empty() {
-            let needed = distinct.items(visible).into_iter().chain(keys.iter().filter_map(item_of_key)).collect();
             let split = Items { exprs: &mut exprs, fields: &mut fields, sets: &mut sets, visible, needed };
             late = split.postpone(!order_by.is_empty(), limits.limit.is_some() || limits.offset.is_some());
         }
@@ -132,7 +130,14 @@ impl Binder<'_> {
         exprs.iter_mut().for_each(|expr| spread.place(expr));
         relation = Relation::Project { input: Box::new(spread.relation), exprs, fields: fields.clone() };
         let body = Body { relation, fields, lockable };
-        self.finish_select(body, visible, distinct, keys, limits, late)
+        self.finish_select(body, visible, distinct, keys, limits, late).map(|body| with_untyped(body, untyped))
+    }
+
+    /// Whoever reads these columns may ask for the fields of a row.
+    fn type_rows(&mut self, exprs: &[Expr], fields: &mut [Field]) {
+        for (field, expr) in fields.iter_mut().zip(exprs).filter(|(_, expr)| matches!(expr, Expr::Row(_))) {
+            field.sql_type = self.row_type(self.shape_of(expr).unwrap_or_default());
+        }
     }
 
     /// The rows of FROM that WHERE keeps.
@@ -424,7 +429,7 @@ fn sort_by_distinct(distinct: &Distinct, items: &[Item], keys: &mut Vec<SortKey>
 }
 
 /// The row of `(row).*`.
-fn row_of_star(tree: &ast::Expr) -> Option<&ast::Expr> {
+pub(super) fn row_of_star(tree: &ast::Expr) -> Option<&ast::Expr> {
     match tree {
         ast::Expr::CompoundFieldAccess { root, access_chain } => match access_chain.as_slice() {
             [ast::AccessExpr::Dot(ast::Expr::Identifier(field))] if is_star(field) => Some(root),
@@ -453,6 +458,40 @@ fn item_of(expr: Expr, name: String, scope: &Scope<'_>) -> Item {
 /// The item that a sort key is.
 fn item_of_key(key: &SortKey) -> Option<usize> {
     if let Expr::Column { index, .. } = key.expr { Some(index) } else { None }
+}
+
+/// Takes the literals and parameters without a type out of the rows that are sorted, unless they are among the `compared` items.
+/// Their types are decided by whoever takes the rows, such as an INSERT.
+fn take_untyped(
+    exprs: &mut [Expr],
+    fields: &mut [Field],
+    compared: &std::collections::BTreeSet<usize>,
+) -> Vec<(usize, Expr)> {
+    let mut untyped = Vec::new();
+    for (at, expr) in exprs.iter_mut().enumerate().filter(|(at, _)| !compared.is_empty() && !compared.contains(at)) {
+        if matches!(expr, Expr::Constant { .. } | Expr::Parameter { .. }) && expr.sql_type().oid == Oid::UNKNOWN {
+            fields[at].sql_type = SqlType::new(Oid::TEXT);
+            untyped.push((at, std::mem::replace(expr, Expr::null(fields[at].sql_type))));
+        }
+    }
+    untyped
+}
+
+/// Puts them back, behind the sort.
+fn with_untyped(mut body: Body, untyped: Vec<(usize, Expr)>) -> Body {
+    if untyped.is_empty() {
+        return body;
+    }
+    let columns = body.fields.iter().enumerate().map(|(index, field)| Expr::Column { index, sql_type: field.sql_type });
+    let (input, mut exprs) = match body.relation {
+        Relation::Project { input, exprs, .. } => (input, exprs),
+        sorted => (Box::new(sorted), columns.collect()),
+    };
+    for (at, expr) in untyped {
+        (body.fields[at].sql_type, exprs[at]) = (expr.sql_type(), expr);
+    }
+    body.relation = Relation::Project { input, exprs, fields: body.fields.clone() };
+    body
 }
 
 /// Replaces columns that stand for calls of a kind by their real place.
