@@ -67,7 +67,7 @@ def make_history(nodes, url):
     return times
 
 
-@pytest.mark.parametrize("store", ["directory", "s3"])
+@pytest.mark.parametrize("store", ["directory", pytest.param("s3", marks=pytest.mark.slow)])
 def test_every_point_is_as_the_source_had_it(store, full, tmp_path, s3):
     if store == "directory" and not full:
         pytest.skip("S3 stands for both")
