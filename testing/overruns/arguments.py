@@ -132,6 +132,7 @@ SOURCES: dict[str, tuple[list[str], list[str]]] = {
     "lquery[]": (["'{a}'", repeated("*.c,", LARGE * 4, "c", "{}")], []),
     "vector": (["'[1]'", f"'[' || {listed('n', 16000)} || ']'"], []),
     "halfvec": (["'[1]'", f"'[' || {listed('n', 16000)} || ']'"], []),
+    "sparsevec": (["'{1:1}/1000000000'", "(SELECT '{' || string_agg(n || ':1', ',') || '}/1000000000' FROM generate_series(1, 16000) n)"], []),
     "record": (["ROW(1, 'a')"], []),
 }
 
