@@ -236,8 +236,12 @@ impl Drop for UnfinishedSlot {
                 is_missing = known.as_ref().is_none_or(|slot| slot.whole_feed != Some(feed));
                 Ok(known)
             };
-            if catalog_store::records::update(engine.client(), &name, look).await.is_ok() && is_missing {
-                end_feed(&engine, requester, Some(feed)).await;
+            match catalog_store::records::update(engine.client(), &name, look).await {
+                Ok(_) if is_missing => end_feed(&engine, requester, Some(feed)).await,
+                Ok(_) => {}
+                Err(error) => {
+                    tracing::warn!(%error, "tables may stay journaled for a replication slot that was not made")
+                }
             }
         });
     }
