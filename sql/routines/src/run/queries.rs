@@ -210,14 +210,14 @@ impl Run {
         into: Option<&Into>,
         using: &[Sql],
     ) -> SqlResult<()> {
-        let (text, outcome, parameters) = self.run_dynamic(session, text, using).await?;
-        self.take_dynamic(session, (&text, parameters), outcome, into).await
+        let (text, outcome, values) = self.run_dynamic(session, text, using).await?;
+        self.take_dynamic(session, (&text, values), outcome, into).await
     }
 
     async fn take_dynamic(
         &mut self,
         session: &mut dyn Host,
-        (text, parameters): (&str, Parameters),
+        (text, using): (&str, Vec<(Datum, Oid)>),
         outcome: Executed,
         into: Option<&Into>,
     ) -> SqlResult<()> {
@@ -225,7 +225,10 @@ impl Run {
             (Executed::Rows { fields, rows }, Some(into)) => {
                 let inner = session.inner().await?;
                 let taken = self.take_into(session, &fields, rows, into, ExtraCheck::Off).await;
-                taken.map_err(|error| in_statement(self.with_parameters(error, &inner, || parameters), text))
+                let numbered = || {
+                    (1..).zip(using).map(|(at, (value, oid))| (format!("${at}"), value, SqlType::new(oid))).collect()
+                };
+                taken.map_err(|error| in_statement(self.with_parameters(error, &inner, numbered), text))
             }
             (Executed::Rows { mut rows, .. }, None) => {
                 while rows.next().await.map_err(|error| in_statement(error, text))?.is_some() {}
@@ -256,7 +259,7 @@ impl Run {
         session: &mut dyn Host,
         text: &Sql,
         using: &[Sql],
-    ) -> SqlResult<(Arc<str>, Executed, Parameters)> {
+    ) -> SqlResult<(Arc<str>, Executed, Vec<(Datum, Oid)>)> {
         let Some(text) = self.text(session, text).await? else {
             let message = "query string argument of EXECUTE is null";
             return Err(SqlError::new(SqlState::NullValueNotAllowed, message));
@@ -272,10 +275,8 @@ impl Run {
         let caller = session.push_caller(crate::run::Caller::Dynamic(Arc::clone(&text)));
         let outcome = session.run_text(&text, &DynamicParameters { using: &types, tables: &tables }, &values).await;
         session.pop_caller(caller);
-        let parameters = (1..)
-            .zip(values.into_iter().zip(types))
-            .map(|(at, (value, oid))| (format!("${at}"), value, SqlType::new(oid)));
-        outcome.map_err(|error| in_statement(error, &text)).map(|outcome| (text, outcome, parameters.collect()))
+        let using = values.into_iter().zip(types).collect();
+        outcome.map_err(|error| in_statement(error, &text)).map(|outcome| (text, outcome, using))
     }
 
     /// Starts a query whose rows are wanted.
