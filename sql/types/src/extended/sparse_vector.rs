@@ -8,9 +8,9 @@ use std::sync::Arc;
 use bytes::{BufMut, BytesMut};
 use sql_error::{SqlError, SqlResult, SqlState};
 
-use super::{Extended, ExtendedValue, Reading};
+use super::{ExtendedValue, Reading};
 use crate::{
-    CastContext, Datum, FormatSettings, Oid, SqlType,
+    CastContext, FormatSettings, Oid, SqlType,
     ordered::float4_bits,
     payload::Reader as PayloadReader,
     text::{parse_float4, write_float4},
@@ -84,12 +84,6 @@ impl SparseVector {
     pub fn numbers(&self) -> impl Iterator<Item = f32> {
         let mut elements = self.0.elements.iter().peekable();
         (0..self.0.dimensions).map(move |at| elements.next_if(|(own, _)| *own == at).map_or(0.0, |(_, number)| *number))
-    }
-}
-
-impl Datum {
-    pub fn as_sparse_vector(&self) -> Option<&SparseVector> {
-        if let Self::Extended(Extended::SparseVector(vector)) = self { Some(vector) } else { None }
     }
 }
 
