@@ -146,7 +146,9 @@ impl Engine {
         if !removed.is_empty() {
             // It may wait for DDL, and a start must not.
             let engine = engine.clone();
-            tokio::spawn(async move { crate::session::end_feeds(&engine, &removed, proto::TxnId::default()).await });
+            tokio::spawn(
+                async move { crate::session::unregister_slots(&engine, &removed, proto::TxnId::default()).await },
+            );
         }
         Ok(engine)
     }

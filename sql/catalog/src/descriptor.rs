@@ -78,9 +78,9 @@ pub struct DatabaseDescriptor {
     /// Set for good by its first slot that reads journals. Until then a table may be published without having one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_had_slot: bool,
-    /// A number for each of its slots that send every table. While there is one, every table counts as published.
+    /// The id of each of its slots that send all tables. While there is one, every table counts as published.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub whole_feeds: Vec<u64>,
+    pub all_tables_slots: Vec<u64>,
     /// CONNECTION LIMIT; `None` is no limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connection_limit: Option<u32>,
@@ -98,7 +98,7 @@ impl DatabaseDescriptor {
             publications: Vec::new(),
             first_free_id: None,
             has_had_slot: false,
-            whole_feeds: Vec::new(),
+            all_tables_slots: Vec::new(),
             connection_limit: None,
             ctype: None,
             allow_connections: None,

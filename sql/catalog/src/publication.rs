@@ -131,18 +131,18 @@ fn leaves<'c>(
 }
 
 /// Whether a slot sends every table of the database.
-fn has_whole_feed(catalog: &Catalog) -> bool {
-    catalog.database().is_some_and(|database| !database.whole_feeds.is_empty())
+fn has_all_tables_slot(catalog: &Catalog) -> bool {
+    catalog.database().is_some_and(|database| !database.all_tables_slots.is_empty())
 }
 
 /// Whether a table could be published.
 pub fn publishes_any(catalog: &Catalog) -> bool {
-    !catalog.publications().is_empty() || has_whole_feed(catalog)
+    !catalog.publications().is_empty() || has_all_tables_slot(catalog)
 }
 
 /// Whether any publication sends a table's changes, or a slot that needs none.
 pub fn is_published(table: &Arc<TableDescriptor>, catalog: &Catalog) -> bool {
-    (has_whole_feed(catalog) && is_publishable(table, catalog) && !table.family.is_partitioned())
+    (has_all_tables_slot(catalog) && is_publishable(table, catalog) && !table.family.is_partitioned())
         || catalog.publications().iter().any(|publication| publication.publishing(table, catalog).is_some())
 }
 
@@ -158,10 +158,10 @@ pub fn unjournaled(catalog: &Catalog) -> Vec<Oid> {
     lacking.filter(|table| is_published(table, catalog)).map(|table| table.oid).collect()
 }
 
-/// Whether a change of the catalog may concern tables that it does not touch. A new whole feed does not count: whoever makes its
-/// slot has them journaled afterwards, a few at a time.
+/// Whether a change of the catalog may concern tables that it does not touch. A new slot for all tables does not count: whoever
+/// makes it has them journaled afterwards, a few at a time.
 fn changes_any_table(before: &Catalog, after: &Catalog) -> bool {
-    before.publications() != after.publications() || (has_whole_feed(before) && !has_whole_feed(after))
+    before.publications() != after.publications() || (has_all_tables_slot(before) && !has_all_tables_slot(after))
 }
 
 /// The tables with rows that a change of the catalog may have put into a publication or taken out.

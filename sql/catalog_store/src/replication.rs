@@ -26,9 +26,9 @@ pub struct Slot {
     pub journal_from: Option<u64>,
     #[serde(default, skip_serializing_if = "Plugin::is_pgoutput")]
     pub plugin: Plugin,
-    /// Its number among the [whole feeds](catalog::DatabaseDescriptor::whole_feeds) of its database, unless it sends publications.
+    /// Its id among its database's [slots for all tables](catalog::DatabaseDescriptor::all_tables_slots), unless it sends publications.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub whole_feed: Option<u64>,
+    pub all_tables_id: Option<u64>,
 }
 
 /// The output plugin of a slot, which gives its changes their format.

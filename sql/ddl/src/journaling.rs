@@ -78,7 +78,7 @@ fn catalog_step(before: &Catalog, after: &Catalog) -> SqlResult<CatalogStep> {
             Some(Descriptor::Table(Arc::new(TableDescriptor { statistics: None, ..TableDescriptor::clone(table) })))
         }
         Descriptor::Database(database) => Some(Descriptor::Database(Arc::new(DatabaseDescriptor {
-            whole_feeds: Vec::new(),
+            all_tables_slots: Vec::new(),
             ..DatabaseDescriptor::clone(database)
         }))),
         object @ (Descriptor::Schema(_) | Descriptor::Type(_)) => Some(object.clone()),
@@ -131,14 +131,14 @@ pub struct Requester {
     pub txn: TxnId,
 }
 
-/// Sees to it that every table which is or will be published in a database is journaled. With the number of a
-/// [whole feed](DatabaseDescriptor::whole_feeds) that is every table, until [`end_whole_feed`].
+/// Sees to it that every table which is or will be published in a database is journaled. With the id of a
+/// [slot for all tables](DatabaseDescriptor::all_tables_slots) that is every table, until [`unregister_all_tables_slot`].
 #[boxed::future]
-pub async fn journal_for_slot(env: &dyn Env, requester: Requester, whole_feed: Option<u64>) -> SqlResult<()> {
+pub async fn journal_for_slot(env: &dyn Env, requester: Requester, all_tables_id: Option<u64>) -> SqlResult<()> {
     let note_slot = |database: &mut DatabaseDescriptor| {
         database.has_had_slot = true;
-        let new = whole_feed.filter(|feed| !database.whole_feeds.contains(feed));
-        database.whole_feeds.extend(new);
+        let new = all_tables_id.filter(|id| !database.all_tables_slots.contains(id));
+        database.all_tables_slots.extend(new);
     };
     let tables = change_database(env, requester, &note_slot).await?;
     journal_ahead(env, requester, tables).await
@@ -146,8 +146,8 @@ pub async fn journal_for_slot(env: &dyn Env, requester: Requester, whole_feed: O
 
 /// After the last one, only the tables of publications stay journaled.
 #[boxed::future]
-pub async fn end_whole_feed(env: &dyn Env, requester: Requester, feed: u64) -> SqlResult<()> {
-    change_database(env, requester, &|database| database.whole_feeds.retain(|known| *known != feed)).await.map(drop)
+pub async fn unregister_all_tables_slot(env: &dyn Env, requester: Requester, id: u64) -> SqlResult<()> {
+    change_database(env, requester, &|database| database.all_tables_slots.retain(|known| *known != id)).await.map(drop)
 }
 
 /// Commits a change that may be repeated, unless it changes nothing. Answers the published tables that lack a journal then.

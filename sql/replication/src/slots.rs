@@ -45,15 +45,18 @@ pub struct NewSlot<'n> {
     pub temporary_for: Option<i32>,
     /// Every published table of the database is journaled.
     pub has_journals: bool,
-    /// See [`Slot::whole_feed`].
-    pub whole_feed: Option<u64>,
+    /// See [`Slot::all_tables_id`].
+    pub all_tables_id: Option<u64>,
 }
 
 /// Makes a slot that sends what is committed after the snapshot that it answers.
 #[boxed::future]
 pub async fn create(client: &Client, new: NewSlot<'_>) -> SqlResult<SnapshotPin> {
-    let NewSlot { name, database, plugin, temporary_for, has_journals, whole_feed } = new;
-    assert!(plugin.is_pgoutput() || (has_journals && whole_feed.is_some()), "every table that it sends is journaled");
+    let NewSlot { name, database, plugin, temporary_for, has_journals, all_tables_id } = new;
+    assert!(
+        plugin.is_pgoutput() || (has_journals && all_tables_id.is_some()),
+        "every table that it sends is journaled"
+    );
     client.require_version(ClusterVersion::EXPORTS, "a replication slot")?;
     check_name(name)?;
     if records::all::<Slot>(client).await?.len() >= SLOTS_MAX {
@@ -76,7 +79,7 @@ pub async fn create(client: &Client, new: NewSlot<'_>) -> SqlResult<SnapshotPin>
             holder,
             journal_from,
             plugin,
-            whole_feed,
+            all_tables_id,
         })),
     };
     records::update(client, name, create).await?;

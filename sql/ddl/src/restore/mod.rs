@@ -146,7 +146,7 @@ fn store(changes: &mut Changes<'_>, plan: &Plan, is_own_database: bool) -> SqlRe
         if let Descriptor::Database(database) = &mut object {
             let database = Arc::make_mut(database);
             // A backup has no slots.
-            (database.first_free_id, database.whole_feeds) = (Some(plan.first_free_id), Vec::new());
+            (database.first_free_id, database.all_tables_slots) = (Some(plan.first_free_id), Vec::new());
         }
         match home.is_invalid() || is_own_database {
             true => changes.put_as_given(object)?,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use catalog::{RoleDescriptor, publication, rights::Rights};
 use catalog_store::replication::{Plugin, Slot};
-use ddl::journaling::{Requester, end_whole_feed, journal_for_slot};
+use ddl::journaling::{Requester, journal_for_slot, unregister_all_tables_slot};
 use functions::EvalContext;
 use plan::RoutineCall;
 use proto::{ClusterVersion, TxnId};
@@ -29,15 +29,15 @@ pub(super) fn check_replicates(role: Option<&RoleDescriptor>, what: &str) -> Sql
 
 /// Lets the tables go without journals that only some slots, which are gone, have needed. A failure costs nothing but speed.
 #[boxed::future]
-pub(crate) async fn end_feeds(engine: &Engine, removed: &[Slot], txn: TxnId) {
+pub(crate) async fn unregister_slots(engine: &Engine, removed: &[Slot], txn: TxnId) {
     for slot in removed {
-        end_feed(engine, Requester { database: slot.database, lock_timeout_ms: 0, txn }, slot.whole_feed).await;
+        unregister(engine, Requester { database: slot.database, lock_timeout_ms: 0, txn }, slot.all_tables_id).await;
     }
 }
 
-async fn end_feed(engine: &Engine, requester: Requester, whole_feed: Option<u64>) {
-    if let Some(feed) = whole_feed
-        && let Err(error) = end_whole_feed(engine, requester, feed).await
+async fn unregister(engine: &Engine, requester: Requester, all_tables_id: Option<u64>) {
+    if let Some(id) = all_tables_id
+        && let Err(error) = unregister_all_tables_slot(engine, requester, id).await
     {
         tracing::warn!(%error, "the tables of a replication slot that is gone stay journaled");
     }
@@ -56,7 +56,7 @@ impl Slots<'_> {
     }
 
     /// Has the published tables journaled, and answers whether they are.
-    async fn prepare_journals(&mut self, whole_feed: Option<u64>) -> SqlResult<bool> {
+    async fn prepare_journals(&mut self, all_tables_id: Option<u64>) -> SqlResult<bool> {
         let (engine, requester) = (self.0.state.engine.clone(), self.requester());
         // It could wait for itself. PostgreSQL refuses that; here the slot may have only net effects until its first connection.
         if self.has_written() {
@@ -66,12 +66,12 @@ impl Slots<'_> {
         if engine.client().cluster_version() < ClusterVersion::JOURNALS {
             return Ok(false);
         }
-        journal_for_slot(&engine, requester, whole_feed).await.map(|()| true)
+        journal_for_slot(&engine, requester, all_tables_id).await.map(|()| true)
     }
 
     #[boxed::future]
     pub(super) async fn create(&mut self, name: &str, plugin: &str, is_temporary: bool) -> SqlResult<kv::SnapshotPin> {
-        let (plugin, engine, mut whole_feed) = (Plugin::named(plugin)?, self.0.state.engine.clone(), None);
+        let (plugin, engine, mut all_tables_id) = (Plugin::named(plugin)?, self.0.state.engine.clone(), None);
         slots::check_name(name)?;
         if !plugin.is_pgoutput() {
             engine
@@ -81,21 +81,21 @@ impl Slots<'_> {
                 let message = "cannot create logical replication slot in transaction that has performed writes";
                 return Err(SqlError::new(SqlState::ActiveSqlTransaction, message));
             }
-            whole_feed = Some(rand::random());
+            all_tables_id = Some(rand::random());
         }
         self.0.walsender.has_temporary_slots |= is_temporary;
         let (database, temporary_for) = (self.0.state.database, is_temporary.then(|| self.0.state.process_id()));
-        let mut unfinished = UnfinishedSlot { engine: engine.clone(), name: name.to_owned(), database, whole_feed };
-        let has_journals = self.prepare_journals(whole_feed).await?;
-        let new = NewSlot { name, database, plugin, temporary_for, has_journals, whole_feed };
-        slots::create(engine.client(), new).await.inspect(|_| unfinished.whole_feed = None)
+        let mut unfinished = UnfinishedSlot { engine: engine.clone(), name: name.to_owned(), database, all_tables_id };
+        let has_journals = self.prepare_journals(all_tables_id).await?;
+        let new = NewSlot { name, database, plugin, temporary_for, has_journals, all_tables_id };
+        slots::create(engine.client(), new).await.inspect(|_| unfinished.all_tables_id = None)
     }
 
     #[boxed::future]
     pub(super) async fn remove(&mut self, name: &str, wait: bool) -> SqlResult<()> {
         let (engine, txn) = (self.0.state.engine.clone(), self.requester().txn);
         let removed = slots::remove(engine.client(), name, wait).await?;
-        end_feeds(&engine, &[removed], txn).await;
+        unregister_slots(&engine, &[removed], txn).await;
         Ok(())
     }
 
@@ -216,28 +216,28 @@ impl Drop for OwnCatalog<'_> {
     }
 }
 
-/// Ends the whole feed of a slot whose making has failed or was cancelled, unless the slot is there after all.
+/// Unregisters a slot for all tables whose making has failed or was cancelled, unless the slot is there after all.
 struct UnfinishedSlot {
     engine: Engine,
     name: String,
     database: Oid,
-    whole_feed: Option<u64>,
+    all_tables_id: Option<u64>,
 }
 
 impl Drop for UnfinishedSlot {
     fn drop(&mut self) {
-        let Some(feed) = self.whole_feed else { return };
+        let Some(id) = self.all_tables_id else { return };
         let (engine, name) = (self.engine.clone(), std::mem::take(&mut self.name));
         let requester = Requester { database: self.database, lock_timeout_ms: 0, txn: TxnId::default() };
         tokio::spawn(async move {
             let mut is_missing = false;
             // An update waits for a write of the record that is still under way.
             let look = |known: Option<Slot>| {
-                is_missing = known.as_ref().is_none_or(|slot| slot.whole_feed != Some(feed));
+                is_missing = known.as_ref().is_none_or(|slot| slot.all_tables_id != Some(id));
                 Ok(known)
             };
             match catalog_store::records::update(engine.client(), &name, look).await {
-                Ok(_) if is_missing => end_feed(&engine, requester, Some(feed)).await,
+                Ok(_) if is_missing => unregister(&engine, requester, Some(id)).await,
                 Ok(_) => {}
                 Err(error) => {
                     tracing::warn!(%error, "tables may stay journaled for a replication slot that was not made")
