@@ -4,6 +4,7 @@ import itertools
 import re
 import subprocess
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
 import pytest
@@ -169,3 +170,22 @@ def test_a_replication_connection_streams_the_same(node, database, tmp_path):
         assert (tmp_path / "changes").read_text().splitlines() == [data for *_, data in expected] != []
     eventually("the slot's release", lambda: not node.value("SELECT active FROM pg_replication_slots WHERE slot_name = 'streamed'"))
     node.sql("SELECT pg_drop_replication_slot('streamed')")
+
+
+def test_a_statement_that_has_consumed_changes_is_not_run_again(node, database):
+    """Run again because its table has changed, it would find the slot empty and report success."""
+    node.sql("CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE sink (changes bigint)", database)
+    with node.connect(database) as reader, ThreadPoolExecutor() as pool, node.connect(database) as holder:
+        reader.execute("SELECT pg_create_logical_replication_slot('once', 'test_decoding', true)")
+        holder.execute("INSERT INTO t VALUES (1)")
+        holder.execute("SELECT pg_advisory_lock(1)")
+        changes = "SELECT count(*) AS n FROM pg_logical_slot_get_changes('once', NULL, NULL, 'skip-empty-xacts', '1')"
+        insert = pool.submit(reader.execute, f"INSERT INTO sink SELECT n FROM ({changes}) c WHERE pg_advisory_xact_lock(n / n)::text = ''")
+        eventually("it waits", lambda: node.sql("SELECT 1 FROM pg_locks WHERE locktype = 'advisory' AND NOT granted", database))
+        index = pool.submit(node.sql, "CREATE INDEX CONCURRENTLY ON sink (changes)", database)
+        eventually("the index is begun", lambda: node.sql("SELECT 1 FROM pg_index WHERE indrelid = 'sink'::regclass", database))
+        holder.execute("SELECT pg_advisory_unlock(1)")
+        with pytest.raises(psycopg.errors.SerializationFailure):
+            insert.result()
+        index.result()
+        assert node.sql("TABLE sink", database) == []
