@@ -9,7 +9,7 @@ use plan::{Cte, Field, Query, Relation, Statement, WithChanges};
 use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, SetExpr};
 
-use crate::bind::{Binder, nested_locks, rules, scope::Scope, statement, with::VisibleCte};
+use crate::bind::{Binder, nested_locks, rules, scope::Scope, statement, untyped::Untyped, with::VisibleCte};
 
 /// A data-modifying statement of a WITH.
 pub(super) struct Change {
@@ -34,13 +34,13 @@ pub(super) fn is_change(tree: &ast::Cte) -> bool {
 }
 
 impl Binder<'_> {
-    /// Binds a data-modifying WITH query; answers its columns.
+    /// Binds a data-modifying WITH query; answers its columns, and those whose types are left to the place that it was lifted from.
     pub(super) fn change(
         &mut self,
         tree: &ast::Cte,
         before: &[Cte],
         parent: Option<&Scope<'_>>,
-    ) -> SqlResult<Vec<Field>> {
+    ) -> SqlResult<(Vec<Field>, Untyped)> {
         let locks = !tree.query.locks.is_empty();
         if locks && (self.ctes.len() != 1 || parent.is_some()) {
             return Err(nested_locks::refused("a WITH query that is not at the top level"));
@@ -51,15 +51,19 @@ impl Binder<'_> {
         }
         let frame = self.ctes.last().cloned().unwrap_or_default();
         self.inherited = Inherited { frame, ctes: before.to_vec() };
-        let with = tree.query.with.as_ref();
+        let (with, mut untyped) = (tree.query.with.as_ref(), Untyped::default());
         let statement = match &*tree.query.body {
-            _ if locks => Statement::Query(Box::new(self.locking_query(&tree.query).map_err(|error| {
-                if nested_locks::was_nested(&tree.alias.name.value) {
-                    nested_locks::refuse_correlated(error)
+            _ if locks => {
+                let mut query = if nested_locks::was_nested(&tree.alias.name.value) {
+                    let mut query = self.locking_query(&tree.query).map_err(nested_locks::refuse_correlated)?;
+                    untyped = Untyped::take_from_query(&mut query);
+                    query
                 } else {
-                    error
-                }
-            })?)),
+                    self.locking_query(&tree.query)?
+                };
+                self.close_types(&mut query)?;
+                Statement::Query(Box::new(query))
+            }
             SetExpr::Insert(ast::Statement::Insert(insert)) => {
                 self.change_in_with(&rules::Change::Insert(insert), with)?
             }
@@ -74,7 +78,7 @@ impl Binder<'_> {
         };
         let fields = statement::fields(&statement).unwrap_or_default();
         self.changes.push(Change { at: before.len(), statement, read: Rc::default() });
-        Ok(fields)
+        Ok((fields, untyped))
     }
 
     /// The newest change is what this WITH query stands for.

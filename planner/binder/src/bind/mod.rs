@@ -51,6 +51,7 @@ mod statement;
 pub mod stepwise;
 mod stored;
 mod ungrouped;
+mod untyped;
 mod user_types;
 mod uses;
 mod window;

@@ -9,14 +9,10 @@ use parser::{
     parse_query,
     visit::{Visit, VisitMut, Visitor, VisitorMut},
 };
-use resolver::output_names::output_name;
 use sql_error::{SqlError, SqlResult, SqlState};
-use sqlparser::ast::{self, SelectItem, SetExpr, Statement};
+use sqlparser::ast::{self, SetExpr, Statement};
 
-use crate::bind::{
-    causes::{CorrelatedLock, UnknownQualifier},
-    select::row_of_star,
-};
+use crate::bind::causes::{CorrelatedLock, UnknownQualifier};
 
 /// How such WITH queries are named. No other name has a space in front without being quoted.
 const NAME: &str = " locked rows ";
@@ -133,12 +129,7 @@ impl Taker {
     fn take(&mut self, query: &mut ast::Query) -> SqlResult<()> {
         self.count += 1;
         let name = format!("{NAME}{}", self.count);
-        let (items, aliases) = take_untyped_items(query).unzip();
-        let aliases = aliases.unwrap_or_default();
-        let mut rest = parse_query(&format!("WITH \"{name}\" AS (SELECT 1) SELECT * FROM \"{name}\"{aliases}"))?;
-        if let (Some(items), SetExpr::Select(select)) = (items, &mut *rest.body) {
-            select.projection = items;
-        }
+        let mut rest = parse_query(&format!("WITH \"{name}\" AS (SELECT 1) SELECT * FROM \"{name}\""))?;
         let mut ctes = rest.with.take().map(|with| with.cte_tables).unwrap_or_default();
         if let Some(mut cte) = ctes.pop() {
             *cte.query = std::mem::replace(query, *rest);
@@ -146,33 +137,6 @@ impl Taker {
         }
         Ok(())
     }
-}
-
-/// A WITH query would make text of literals and parameters that have no type yet. So if a query has such items, they are replaced,
-/// and the answer is the select list that has them again, with the aliases of the columns that this reads.
-fn take_untyped_items(query: &mut ast::Query) -> Option<(Vec<SelectItem>, String)> {
-    fn named(item: &mut SelectItem) -> Option<(ast::Ident, &mut ast::Expr)> {
-        match item {
-            SelectItem::UnnamedExpr(expr) if row_of_star(expr).is_none() => {
-                Some((ast::Ident::with_quote('"', output_name(expr)), expr))
-            }
-            SelectItem::ExprWithAlias { expr, alias } => Some((alias.clone(), expr)),
-            _ => None,
-        }
-    }
-    let is_untyped = |expr: &ast::Expr| matches!(expr, ast::Expr::Value(literal) if !matches!(literal.value, ast::Value::Number(..) | ast::Value::Boolean(_)));
-    let SetExpr::Select(select) = &mut *query.body else { return None };
-    let items: Vec<_> = select.projection.iter_mut().map(named).collect::<Option<_>>()?;
-    items.iter().find(|(_, expr)| is_untyped(expr))?;
-    let columns: Vec<String> = (0..items.len()).map(|at| format!("column{at}")).collect();
-    let outer = items.into_iter().zip(&columns).map(|((alias, expr), column)| SelectItem::ExprWithAlias {
-        expr: match is_untyped(expr) {
-            true => std::mem::replace(expr, ast::Expr::value(ast::Value::Null)),
-            false => ast::Expr::Identifier(ast::Ident::new(column)),
-        },
-        alias,
-    });
-    Some((outer.collect(), format!(" AS locked ({})", columns.join(", "))))
 }
 
 impl VisitorMut for Taker {

@@ -97,7 +97,7 @@ impl Binder<'_> {
         result
     }
 
-    /// Binds a query of a WITH that locks rows, for itself: it runs before the statement.
+    /// Binds a query of a WITH that locks rows, for itself: it runs before the statement. Its columns may be of unknown type.
     pub(super) fn locking_query(&mut self, query: &ast::Query) -> SqlResult<Query> {
         let result = self.nested_query(|binder| {
             let ctes = binder.with_inherited(query.with.as_ref())?;
@@ -105,9 +105,7 @@ impl Binder<'_> {
             Ok(Query { ctes, fields: body.fields, body: body.relation, locks, shown: None })
         });
         self.ctes.pop();
-        let mut bound = result?;
-        self.close_types(&mut bound)?;
-        Ok(bound)
+        result
     }
 
     /// A query without its WITH.

@@ -23,6 +23,7 @@ use crate::bind::{
     scope::{CallKind, Clause, Scope, ScopeColumn},
     sets::{self, Sets, Spread},
     ungrouped::at_ungrouped,
+    untyped::Untyped,
     window::extend_window,
     window_order::windowed,
 };
@@ -64,13 +65,12 @@ impl Binder<'_> {
         refuse_foreign_clauses(select)?;
         check_lengths(select)?;
         let source = self.from(&select.from, parent)?;
-        let (mut relation, scope) = (source.relation, source.scope);
-        if let Some(selection) = &select.selection {
-            relation = self.where_clause(relation, selection, &scope)?;
-        }
+        let scope = source.scope;
+        let mut relation = self.where_clause(source.relation, select.selection.as_ref(), &scope)?;
         named_windows(&select.named_window, &scope)?;
         scope.clause.set(Clause::SelectList);
         let mut items = self.select_items(&select.projection, &scope)?;
+        self.restore_untyped(&relation, &mut items);
         let visible = items.len();
         let group = self.group_by(&select.group_by, &items, &scope)?;
         scope.clause.set(Clause::Having);
@@ -120,7 +120,7 @@ impl Binder<'_> {
         let limits = self.limits(query, &scope)?;
         self.type_rows(&exprs, &mut fields);
         let needed = distinct.items(visible).into_iter().chain(keys.iter().filter_map(item_of_key)).collect();
-        let untyped = take_untyped(&mut exprs[..visible], &mut fields, &needed);
+        let untyped = Untyped::take_uncompared(&mut exprs[..visible], &mut fields, &needed);
         let mut late = Late::default();
         if query.locks.is_empty() {
             let split = Items { exprs: &mut exprs, fields: &mut fields, sets: &mut sets, visible, needed };
@@ -130,7 +130,7 @@ impl Binder<'_> {
         exprs.iter_mut().for_each(|expr| spread.place(expr));
         relation = Relation::Project { input: Box::new(spread.relation), exprs, fields: fields.clone() };
         let body = Body { relation, fields, lockable };
-        self.finish_select(body, visible, distinct, keys, limits, late).map(|body| with_untyped(body, untyped))
+        self.finish_select(body, visible, distinct, keys, limits, late).map(|body| untyped.restore(body))
     }
 
     /// Whoever reads these columns may ask for the fields of a row.
@@ -141,7 +141,13 @@ impl Binder<'_> {
     }
 
     /// The rows of FROM that WHERE keeps.
-    fn where_clause(&mut self, from: Relation, selection: &ast::Expr, scope: &Scope<'_>) -> SqlResult<Relation> {
+    fn where_clause(
+        &mut self,
+        from: Relation,
+        selection: Option<&ast::Expr>,
+        scope: &Scope<'_>,
+    ) -> SqlResult<Relation> {
+        let Some(selection) = selection else { return Ok(from) };
         scope.clause.set(Clause::Where);
         let mut condition = self.boolean(selection, "WHERE", scope)?;
         self.compare_keys_for_ctids(&mut condition, &from);
@@ -429,7 +435,7 @@ fn sort_by_distinct(distinct: &Distinct, items: &[Item], keys: &mut Vec<SortKey>
 }
 
 /// The row of `(row).*`.
-pub(super) fn row_of_star(tree: &ast::Expr) -> Option<&ast::Expr> {
+fn row_of_star(tree: &ast::Expr) -> Option<&ast::Expr> {
     match tree {
         ast::Expr::CompoundFieldAccess { root, access_chain } => match access_chain.as_slice() {
             [ast::AccessExpr::Dot(ast::Expr::Identifier(field))] if is_star(field) => Some(root),
@@ -458,40 +464,6 @@ fn item_of(expr: Expr, name: String, scope: &Scope<'_>) -> Item {
 /// The item that a sort key is.
 fn item_of_key(key: &SortKey) -> Option<usize> {
     if let Expr::Column { index, .. } = key.expr { Some(index) } else { None }
-}
-
-/// Takes the literals and parameters without a type out of the rows that are sorted, unless they are among the `compared` items.
-/// Their types are decided by whoever takes the rows, such as an INSERT.
-fn take_untyped(
-    exprs: &mut [Expr],
-    fields: &mut [Field],
-    compared: &std::collections::BTreeSet<usize>,
-) -> Vec<(usize, Expr)> {
-    let mut untyped = Vec::new();
-    for (at, expr) in exprs.iter_mut().enumerate().filter(|(at, _)| !compared.is_empty() && !compared.contains(at)) {
-        if matches!(expr, Expr::Constant { .. } | Expr::Parameter { .. }) && expr.sql_type().oid == Oid::UNKNOWN {
-            fields[at].sql_type = SqlType::new(Oid::TEXT);
-            untyped.push((at, std::mem::replace(expr, Expr::null(fields[at].sql_type))));
-        }
-    }
-    untyped
-}
-
-/// Puts them back, behind the sort.
-fn with_untyped(mut body: Body, untyped: Vec<(usize, Expr)>) -> Body {
-    if untyped.is_empty() {
-        return body;
-    }
-    let columns = body.fields.iter().enumerate().map(|(index, field)| Expr::Column { index, sql_type: field.sql_type });
-    let (input, mut exprs) = match body.relation {
-        Relation::Project { input, exprs, .. } => (input, exprs),
-        sorted => (Box::new(sorted), columns.collect()),
-    };
-    for (at, expr) in untyped {
-        (body.fields[at].sql_type, exprs[at]) = (expr.sql_type(), expr);
-    }
-    body.relation = Relation::Project { input, exprs, fields: body.fields.clone() };
-    body
 }
 
 /// Replaces columns that stand for calls of a kind by their real place.

@@ -9,7 +9,7 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use sqlparser::ast::{self, SetExpr};
 use types::{CastContext, Oid, SqlType};
 
-use crate::bind::{Binder, changes, scope::Scope, search};
+use crate::bind::{Binder, changes, scope::Scope, search, select::Item, untyped::Untyped};
 
 /// A WITH query that can be referred to.
 #[derive(Clone)]
@@ -22,6 +22,8 @@ pub struct VisibleCte {
     index: usize,
     /// It changes data without RETURNING rows.
     silent: bool,
+    /// Of a locking query that was lifted out of its statement.
+    untyped: Untyped,
     /// Somebody reads its rows.
     pub(super) read: Rc<Cell<bool>>,
 }
@@ -29,7 +31,15 @@ pub struct VisibleCte {
 impl VisibleCte {
     /// One that stands at this position of its WITH.
     pub(super) fn plain(name: &str, fields: Vec<Field>, index: usize) -> Self {
-        Self { name: name.to_owned(), fields, recursive: false, index, silent: false, read: Rc::default() }
+        Self {
+            name: name.to_owned(),
+            fields,
+            recursive: false,
+            index,
+            silent: false,
+            untyped: Untyped::default(),
+            read: Rc::default(),
+        }
     }
 }
 
@@ -67,10 +77,10 @@ impl Binder<'_> {
                 if with.recursive {
                     recursion::refuse_own_rows(tree, &name)?;
                 }
-                let fields = self.change(tree, &ctes, parent)?;
+                let (fields, untyped) = self.change(tree, &ctes, parent)?;
                 let fields = named_fields(&self.resolver, &fields, &tree.alias, &name)?;
                 let silent = fields.is_empty() && tree.query.locks.is_empty();
-                let visible = VisibleCte { silent, ..VisibleCte::plain(&name, fields.clone(), ctes.len()) };
+                let visible = VisibleCte { silent, untyped, ..VisibleCte::plain(&name, fields.clone(), ctes.len()) };
                 ctes.push(changes::placeholder(&name, fields));
                 self.watch_change(&visible);
                 self.cte_frame().push(visible);
@@ -198,6 +208,16 @@ impl Binder<'_> {
         self.ctes.pop();
         let (ctes, body) = bound?;
         Ok(Query { ctes, fields: body.fields, body: body.relation, locks: Vec::new(), shown: None })
+    }
+
+    /// If `from` is only a WITH query whose items without a type were taken out, puts these into the select list that reads it.
+    pub(super) fn restore_untyped(&self, from: &Relation, items: &mut [Item]) {
+        if let Relation::CteScan { depth, index, .. } = from
+            && let Some(frame) = self.ctes.iter().rev().nth(*depth)
+            && let Some(cte) = frame.iter().find(|cte| cte.index == *index)
+        {
+            cte.untyped.restore_in_reader(items);
+        }
     }
 
     /// The WITH query of this name, if one can be seen.
