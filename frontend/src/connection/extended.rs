@@ -37,7 +37,7 @@ impl Connection {
         } else {
             self.session.check_statement_name(name)?;
         }
-        let types: SmallVec<[Oid; 16]> = message.type_oids.iter().copied().map(Oid).collect();
+        let types: SmallVec<Oid, 16> = message.type_oids.iter().copied().map(Oid).collect();
         let prepared = watch(&mut self.socket, &self.control, pin!(self.session.prepare(sql, &types))).await??;
         if name.is_empty() {
             self.unnamed = Some(prepared);

@@ -15,7 +15,7 @@ use super::{RowWriter, datum, sized};
 
 /// The columns of a batch, ready to be read row by row.
 pub(crate) struct ArrowRows<'a> {
-    columns: SmallVec<[Column<'a>; 16]>,
+    columns: SmallVec<Column<'a>, 16>,
 }
 
 impl<'a> ArrowRows<'a> {

@@ -21,7 +21,7 @@ use crate::wire::{self, MESSAGE_BYTES_MAX};
 
 /// Format codes of a portal's result columns: none for text, one for all, or one for each. True is binary.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Formats(SmallVec<[bool; 8]>);
+pub(crate) struct Formats(SmallVec<bool, 8>);
 
 impl Formats {
     /// Checks the codes of a Bind message against the number of columns.
@@ -35,7 +35,7 @@ impl Formats {
 
     /// One format for all columns.
     pub(crate) fn all(binary: bool) -> Self {
-        if binary { Self(SmallVec::from_slice(&[true])) } else { Self::default() }
+        if binary { Self(SmallVec::from([true])) } else { Self::default() }
     }
 
     /// Whether the column at this position is binary.

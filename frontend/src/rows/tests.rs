@@ -59,11 +59,11 @@ fn datums_as_text() {
 
 #[test]
 fn one_format_code_stands_for_all_columns() {
-    let binary = Formats(smallvec::smallvec![true]);
+    let binary = Formats([true].into());
     let written = write(&TYPES[..5], &binary, &row()[..5]);
     let expected = [some((-7_i32).to_be_bytes()), some(i64::MIN.to_be_bytes()), some("x\u{e9}"), some([1]), None];
     assert_eq!(written, expected);
-    let mixed = Formats(smallvec::smallvec![true, false]);
+    let mixed = Formats([true, false].into());
     assert_eq!(write(&TYPES[..2], &mixed, &row()[..2])[1], some("-9223372036854775808"));
 }
 

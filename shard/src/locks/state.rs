@@ -282,7 +282,7 @@ impl State {
 
     /// Grants the requests that conflict neither with a holder nor with an earlier request.
     pub(super) fn grant_next(&mut self, key: &Bytes) {
-        let (mut at, mut passed) = (0, SmallVec::<[Mode; 4]>::new());
+        let (mut at, mut passed) = (0, SmallVec::<Mode, 4>::new());
         loop {
             let Some(entry) = self.keys.get_mut(key) else { return };
             while let Some(Waiter { txn, mode, .. }) = entry.queue.get(at)

@@ -82,7 +82,7 @@ impl Evaluation<'_> {
     }
 
     fn call(&self, function: &'static Function, args: &[Expr]) -> SqlResult<Datum> {
-        let mut values: smallvec::SmallVec<[Datum; 4]> = smallvec::SmallVec::with_capacity(args.len());
+        let mut values: smallvec::SmallVec<Datum, 4> = smallvec::SmallVec::with_capacity(args.len());
         for arg in args {
             let value = self.value(arg)?;
             if function.strict && value.is_null() {
