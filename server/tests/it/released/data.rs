@@ -12,7 +12,7 @@ use std::{
 
 use proto::ClusterVersion;
 
-use super::slot;
+use super::{newest_features, slot};
 use crate::{
     cluster::{Cluster, eventually, metric},
     ports,
@@ -219,6 +219,7 @@ fn a_held_version_rises_only_when_the_upgrade_is_finalized() {
     let status = cluster.json(&["cluster", "status"]);
     assert_eq!((&status["cluster_version"], &status["version_held_by"]), (&3.into(), &vec![1, 2].into()));
     ask(&mut session, "create table held (id int); create policy positive on held using (id > 0); create role holder");
+    newest_features::check_refused(&mut session);
     assert_eq!(formats(&place), ["4\n"; 3]);
     ask(&mut session, "set role holder");
     assert_eq!(state(&session.query("alter system finalize upgrade")), "42501");
@@ -230,6 +231,8 @@ fn a_held_version_rises_only_when_the_upgrade_is_finalized() {
     assert!(formats(&place).iter().all(|format| *format == format!("{NEWEST_FORMAT}\n")));
     let is_held = || cluster.json(&["cluster", "status"])["version_held_by"] != serde_json::json!([]);
     eventually("nobody holds it", || !is_held());
+    ask(&mut session, "reset role");
+    newest_features::check_accepted(&mut session);
 }
 
 #[test]

@@ -5,6 +5,7 @@
 
 mod data;
 mod interface;
+mod newest_features;
 mod slot;
 
 use std::path::{Path, PathBuf};
