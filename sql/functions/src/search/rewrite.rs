@@ -1,7 +1,10 @@
 //! `ts_rewrite`: replaces a part of a tsquery. The operands of AND and OR match in any order, and may be some of a longer list.
 
 use sql_error::{SqlError, SqlResult, SqlState};
-use types::textsearch::{Item, TsQuery};
+use types::{
+    interrupt,
+    textsearch::{Item, TsQuery},
+};
 
 /// Of nested operators, as far as they differ or are phrases. The work on a tree is recursive.
 const DEPTH_MAX: usize = 1000;
@@ -25,6 +28,7 @@ impl Tree {
     fn of(query: &TsQuery) -> SqlResult<Option<Self>> {
         let mut stack: Vec<(Self, usize)> = Vec::new();
         for item in query.items() {
+            interrupt::check()?;
             let (mut tree, mut depth) = (Self { item: item.clone(), operands: Vec::new() }, 0);
             for (operand, below) in stack.split_off(stack.len() - item.operands()) {
                 let is_flattened = tree.is_list() && operand.item == *item;
@@ -48,39 +52,52 @@ impl Tree {
     }
 
     /// Weights and prefixes of words do not count.
-    fn matches(&self, other: &Self) -> bool {
-        match (&self.item, &other.item) {
+    fn matches(&self, other: &Self) -> SqlResult<bool> {
+        interrupt::check()?;
+        Ok(match (&self.item, &other.item) {
             (Item::Word(own), Item::Word(other)) => own.text == other.text,
             (own, theirs) if own != theirs || self.operands.len() != other.operands.len() => false,
-            _ if self.is_list() => self.places_of(other).is_some(),
-            _ => self.operands.iter().zip(&other.operands).all(|(own, other)| own.matches(other)),
-        }
+            _ if self.is_list() => self.matched_by(other)?.is_some(),
+            _ => {
+                for (own, other) in self.operands.iter().zip(&other.operands) {
+                    if !own.matches(other)? {
+                        return Ok(false);
+                    }
+                }
+                true
+            }
+        })
     }
 
-    /// Where each operand of another list is among its own.
-    fn places_of(&self, other: &Self) -> Option<Vec<usize>> {
-        let mut places = Vec::new();
-        for wanted in &other.operands {
-            places
-                .push((0..self.operands.len()).find(|at| self.operands[*at].matches(wanted) && !places.contains(at))?);
+    /// For each of its operands, whether one of another list stands for it. `None` unless all of those are found.
+    fn matched_by(&self, other: &Self) -> SqlResult<Option<Vec<bool>>> {
+        let mut matched = vec![false; self.operands.len()];
+        'wanted: for wanted in &other.operands {
+            for (own, is_matched) in self.operands.iter().zip(&mut matched) {
+                if !*is_matched && own.matches(wanted)? {
+                    *is_matched = true;
+                    continue 'wanted;
+                }
+            }
+            return Ok(None);
         }
-        Some(places)
+        Ok(Some(matched))
     }
 
     /// `None` if nothing is left. A substitute is not searched again.
     fn replace(self, target: &Self, substitute: Option<&Self>) -> SqlResult<Option<Self>> {
-        types::interrupt::check()?;
-        if self.matches(target) {
+        if self.matches(target)? {
             return Ok(substitute.cloned());
         }
         if self.operands.is_empty() {
             return Ok(Some(self));
         }
-        let found =
-            (self.is_list() && self.item == target.item).then(|| self.places_of(target)).flatten().unwrap_or_default();
-        let mut operands = Vec::from_iter(substitute.filter(|_| !found.is_empty()).cloned());
-        for (_, operand) in self.operands.into_iter().enumerate().filter(|(at, _)| !found.contains(at)) {
-            operands.extend(operand.replace(target, substitute)?);
+        let matched = if self.is_list() && self.item == target.item { self.matched_by(target)? } else { None };
+        let mut operands = Vec::from_iter(matched.as_ref().and(substitute).cloned());
+        for (at, operand) in self.operands.into_iter().enumerate() {
+            if !matched.as_ref().is_some_and(|matched| matched[at]) {
+                operands.extend(operand.replace(target, substitute)?);
+            }
         }
         Ok(if operands.len() < self.item.operands() {
             operands.pop()
