@@ -147,7 +147,7 @@ impl Engine {
             // It may wait for DDL, and a start must not.
             let engine = engine.clone();
             tokio::spawn(
-                async move { crate::session::unregister_slots(&engine, &removed, proto::TxnId::default()).await },
+                async move { crate::session::release_journals(&engine, &removed, proto::TxnId::default()).await },
             );
         }
         Ok(engine)

@@ -21,7 +21,7 @@ pub(crate) use self::{
     commit::transaction::{Block, Mode, Transaction},
     environment::{advisory::ShownLock, background::OwnerContext, host::SessionHost},
     prepare::new_statistics::lacks_only_statistics,
-    utility::slots::unregister_slots,
+    utility::slots::release_journals,
 };
 pub use self::{
     environment::notice_queue::NoticeStream,

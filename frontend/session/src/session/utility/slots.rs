@@ -29,7 +29,7 @@ pub(super) fn check_replicates(role: Option<&RoleDescriptor>, what: &str) -> Sql
 
 /// Lets the tables go without journals that only some slots, which are gone, have needed. A failure costs nothing but speed.
 #[boxed::future]
-pub(crate) async fn unregister_slots(engine: &Engine, removed: &[Slot], txn: TxnId) {
+pub(crate) async fn release_journals(engine: &Engine, removed: &[Slot], txn: TxnId) {
     for slot in removed {
         unregister(engine, Requester { database: slot.database, lock_timeout_ms: 0, txn }, slot.all_tables_id).await;
     }
@@ -95,7 +95,7 @@ impl Slots<'_> {
     pub(super) async fn remove(&mut self, name: &str, wait: bool) -> SqlResult<()> {
         let (engine, txn) = (self.0.state.engine.clone(), self.requester().txn);
         let removed = slots::remove(engine.client(), name, wait).await?;
-        unregister_slots(&engine, &[removed], txn).await;
+        release_journals(&engine, &[removed], txn).await;
         Ok(())
     }
 

@@ -15,7 +15,7 @@ use results::{CommandTag, RowStream};
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{Datum, Encoding, Oid, SqlType};
 
-use super::slots::{Slots, check_replicates, unregister_slots};
+use super::slots::{Slots, check_replicates, release_journals};
 use crate::session::{
     Block, Outcome, Session, commit::exported_snapshots::snapshot_name, prepare::planning::in_failed_block,
 };
@@ -174,7 +174,7 @@ impl Session {
         if self.walsender.has_temporary_slots {
             let (engine, own) = (&self.state.engine, self.state.process_id());
             match Box::pin(replication::slots::remove_temporary(engine.client(), |session| session == own)).await {
-                Ok(removed) => unregister_slots(engine, &removed, proto::TxnId::default()).await,
+                Ok(removed) => release_journals(engine, &removed, proto::TxnId::default()).await,
                 Err(error) => {
                     tracing::warn!(%error, "could not drop the temporary replication slots of a session that ended")
                 }
