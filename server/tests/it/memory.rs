@@ -116,3 +116,24 @@ async fn wide_values_come_in_small_batches() {
     let query = "SELECT sum(octet_length(repeat((g % 10)::text, 300000))) FROM generate_series(1, 8192) g";
     assert_eq!(row(&client, query).await.as_deref(), Ok("2457600000"));
 }
+
+#[tokio::test]
+async fn a_wide_value_beside_many_rows_comes_in_small_batches() {
+    let (process, client) = small_server().await;
+    let tables = "CREATE TABLE wide AS SELECT k, repeat('x', 1 + k % 2 * 80000) v FROM generate_series(0, 2) k;
+        CREATE TABLE many AS SELECT g FROM generate_series(1, 8000) g; ANALYZE";
+    client.batch_execute(tables).await.expect("two tables");
+    let peak = || process.memory("VmHWM").expect("the server lives");
+    let before = peak();
+    for (rows, expected) in [
+        ("(SELECT v, generate_series(1, 8000) g FROM wide) s", "24000 736036000"),
+        ("wide, LATERAL (SELECT g FROM many WHERE g > k OFFSET 0) s", "23997 735955993"),
+        ("wide LEFT JOIN many ON g > k", "23997 735955993"),
+        ("wide JOIN many ON (octet_length(v) + g) % 8000 = 0", "3 104000"),
+    ] {
+        let query = format!("SELECT count(*), sum(octet_length(v) + g) FROM {rows}");
+        assert_eq!(row(&client, &query).await.as_deref(), Ok(expected), "{rows}");
+        // One usual batch of them would be 640 MB.
+        assert!(peak() - before < 320 << 20, "{rows}");
+    }
+}

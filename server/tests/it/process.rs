@@ -75,6 +75,13 @@ impl Process {
         self.child.id()
     }
 
+    /// Bytes by a line of its status in /proc, such as `VmRSS`. One that has ended has none.
+    pub(crate) fn memory(&self, name: &str) -> Option<usize> {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.id())).ok()?;
+        let line = status.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))?;
+        line.trim().trim_end_matches(" kB").parse().ok().map(|kilobytes: usize| kilobytes << 10)
+    }
+
     /// Sends a signal by name. The shell's own command does it: a small system has no other.
     pub(crate) fn signal(&self, name: &str) {
         let sent = Command::new("sh").args(["-c", &format!("kill -{name} {}", self.id())]).status();

@@ -4,7 +4,6 @@
 //! (`operators::Compute`). What any other node computes by a routine becomes a column of a projection below it. A whole
 //! expression moves, so that a branch of CASE that is not taken calls nothing.
 
-use functions::{ROUTINE_ROWS, ROW_LIST};
 use plan::{Expr, SetOperator, WindowCall, WindowFunction};
 use sql_error::{SqlError, SqlResult};
 
@@ -123,8 +122,7 @@ fn with_column(rel: Rel, expr: Expr) -> (Rel, Expr) {
     let (mut exprs, mut columns) = (rel.all_columns(), rel.columns.clone());
     let column = Expr::Column { index: exprs.len(), sql_type };
     exprs.push(expr);
-    // Nobody but the function that spreads it reads a list of rows.
-    columns.push(Column::new(if sql_type.oid == ROW_LIST { ROUTINE_ROWS } else { "?column?" }, sql_type));
+    columns.push(Column::new("?column?", sql_type));
     (rel.project(exprs, columns), column)
 }
 

@@ -6,7 +6,7 @@ use plan::{Expr, SetOperator, WindowCall};
 
 use crate::{
     expr::{collect_columns, has_effects, outer_columns, remap, rewrite_outer},
-    ir::{Aggregate, Call, Join, Node, Rel, window_exprs_mut},
+    ir::{Aggregate, Call, Join, Node, Rel, SetCall, window_exprs_mut},
 };
 
 type Columns = BTreeSet<usize>;
@@ -115,6 +115,9 @@ fn prune(rel: Rel, needed: Columns, reads: &mut SharedReads) -> Pruned {
         Node::Apply { input, calls } => apply(*input, calls, columns, needed, reads),
         Node::Aggregate(aggregate) => aggregate_node(*aggregate, columns, needed, reads),
         Node::Window { input, calls } => window(*input, calls, &columns, needed, reads),
+        Node::ProjectSet { input, functions, ordinality } => {
+            project_set(*input, (functions, ordinality), &columns, &needed, reads)
+        }
         Node::Sort { input, mut keys } => {
             let mut read = needed;
             keys.iter().for_each(|key| collect_columns(&key.expr, &mut read));
@@ -209,6 +212,27 @@ fn window(
     let kept = Vec::from_iter(input.kept.into_iter().chain(width..columns.len()));
     let columns = kept.iter().map(|at| columns[*at].clone()).collect();
     Pruned { rel: Rel::new(Node::Window { input: Box::new(input.rel), calls }, columns), kept }
+}
+
+/// All calls stay: together they decide the number of rows. A projection directly above drops the columns that only they read, which
+/// tells the operator not to repeat these.
+fn project_set(
+    input: Rel,
+    (mut functions, ordinality): (Vec<SetCall>, bool),
+    columns: &[crate::ir::Column],
+    needed: &Columns,
+    reads: &mut SharedReads,
+) -> Pruned {
+    let width = input.arity();
+    let passed: Vec<usize> = needed.range(..width).copied().collect();
+    let mut read = Columns::from_iter(passed.iter().copied());
+    functions.iter().flat_map(|call| &call.args).for_each(|arg| collect_columns(arg, &mut read));
+    let input = prune(input, read, reads);
+    functions.iter_mut().for_each(|call| input.adapt(&mut call.args));
+    let all = [input.rel.columns.as_slice(), &columns[width..]].concat();
+    let places: Vec<usize> = passed.iter().map(|at| input.place(*at)).chain(input.rel.arity()..all.len()).collect();
+    let rel = Rel::new(Node::ProjectSet { input: Box::new(input.rel), functions, ordinality }, all);
+    Pruned { rel: rel.select(&places), kept: passed.into_iter().chain(width..columns.len()).collect() }
 }
 
 fn join(kind: Join, left: Rel, right: Rel, mut on: Vec<Expr>, needed: Columns, reads: &mut SharedReads) -> Pruned {

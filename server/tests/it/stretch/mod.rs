@@ -70,19 +70,13 @@ impl Server {
         Self { process, other }
     }
 
-    fn resident_bytes(&self) -> usize {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", self.process.id())).unwrap_or_default();
-        let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-        line.and_then(|line| line.trim().trim_end_matches(" kB").parse().ok()).unwrap_or(0_usize) << 10
-    }
-
     /// Asks for `SELECT 1` until the server fails; answers how.
     async fn watch(&self, seen: &mut Seen) -> String {
         loop {
             let asked = Instant::now();
             let mut answer = pin!(self.other.simple_query("SELECT 1"));
             let answer = loop {
-                seen.resident_bytes = seen.resident_bytes.max(self.resident_bytes());
+                seen.resident_bytes = seen.resident_bytes.max(self.process.memory("VmRSS").unwrap_or(0));
                 if seen.resident_bytes > MEMORY_CAP_BYTES {
                     return "the server is beyond its memory cap".to_owned();
                 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use datafusion::physical_plan::{ExecutionPlan, filter::FilterExec, projection::ProjectionExec};
-use functions::{ROUTINE_ROWS, set_function};
+use functions::set_function;
 use optimizer::{
     expr::{all_true, calls_routine, columns_of, has_effects, is_immutable, is_volatile, sql_type},
     ir::{Column, SetCall},
@@ -144,6 +144,7 @@ impl Lower<'_> {
         lowered: Lowered,
         over: &[Column],
         (functions, ordinality): (&[SetCall], bool),
+        unread: &[usize],
         output: &[Column],
     ) -> SqlResult<Lowered> {
         let schema = lowered.plan.schema();
@@ -161,9 +162,8 @@ impl Lower<'_> {
                 result,
             });
         }
-        let is_spent = |at: &usize| *over[*at].name == *ROUTINE_ROWS;
-        let spent = Arc::new((0..over.len()).filter(is_spent).collect());
-        let operator = ProjectSet { statement: Arc::clone(self.statement), calls: Arc::new(calls), ordinality, spent };
+        let unread = Arc::new(unread.to_vec());
+        let operator = ProjectSet { statement: Arc::clone(self.statement), calls: Arc::new(calls), ordinality, unread };
         let plan: Arc<dyn ExecutionPlan> =
             Arc::new(OperatorExec::new(operator, vec![single(lowered.plan)], schema_of(output)));
         let note = self.note(|| match functions {

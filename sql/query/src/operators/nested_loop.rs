@@ -3,18 +3,18 @@
 //! One side is kept, the other streams past it. Pairs are made in portions, and between portions the operator gives way,
 //! so that a statement of any size can be cancelled.
 
-use std::{ops::Range, sync::Arc};
+use std::sync::Arc;
 
 use arrow::{
-    array::{ArrayRef, AsArray, BooleanArray, BooleanBufferBuilder, UInt32Array},
-    compute::{concat_batches, filter_record_batch, take},
+    array::{ArrayRef, AsArray, BooleanArray, BooleanBufferBuilder},
+    compute::{concat_batches, filter_record_batch},
     datatypes::SchemaRef,
     record_batch::RecordBatch,
 };
 use datafusion::{
     common::JoinSide,
     execution::{SendableRecordBatchStream, memory_pool::MemoryReservation},
-    physical_plan::joins::utils::JoinFilter,
+    physical_plan::joins::utils::{ColumnIndex, JoinFilter},
 };
 use fragment::from_arrow;
 use futures::StreamExt;
@@ -23,6 +23,7 @@ use sql_error::SqlResult;
 
 use super::{
     Inputs, Operator,
+    pairs::{Pairs, Side},
     range_index::{Matches, Probe, RangeIndex, RangeKey},
     rows::batch,
 };
@@ -73,26 +74,29 @@ struct Present {
     kept_row: usize,
     /// With these, `kept_row` is a position in the index.
     probes: Option<Vec<Probe>>,
+    /// What is left of the last portion: the pairs that the filter has not seen, and those that it has passed.
+    candidates: Pairs,
+    matches: Pairs,
 }
 
 impl Present {
     /// The next portion of the pairs with every kept row.
-    fn all_pairs(&mut self, kept_rows: usize) -> (UInt32Array, UInt32Array) {
+    fn all_pairs(&mut self, kept_rows: usize) -> Pairs {
         let rows = self.batch.num_rows();
         let kept_end = kept_rows.min(self.kept_row + PORTION);
         let whole = self.kept_row == 0 && kept_end == kept_rows;
         let row_end = if whole { rows.min(self.row + (PORTION / kept_rows).max(1)) } else { self.row + 1 };
-        let (streamed, kept) = pairs(self.row..row_end, self.kept_row..kept_end);
+        let pairs = Pairs::product(self.row..row_end, self.kept_row..kept_end);
         if kept_end == kept_rows {
             (self.row, self.kept_row) = (row_end, 0);
         } else {
             self.kept_row = kept_end;
         }
-        (streamed, kept)
+        pairs
     }
 
     /// The next portion of the pairs that the index finds, if the batch has its keys.
-    fn searched_pairs(&mut self, index: &mut RangeIndex, matches: Matches) -> Option<(UInt32Array, UInt32Array)> {
+    fn searched_pairs(&mut self, index: &mut RangeIndex, matches: Matches) -> Option<Pairs> {
         let (probes, mut streamed, mut kept) = (self.probes.as_ref()?, Vec::new(), Vec::new());
         while self.row < probes.len() && kept.len() < PORTION {
             match index.next(probes[self.row], &mut self.kept_row, matches) {
@@ -103,7 +107,7 @@ impl Present {
                 None => (self.row, self.kept_row) = (self.row + 1, 0),
             }
         }
-        Some((streamed.into(), kept.into()))
+        Some(Pairs::new(streamed, kept))
     }
 }
 
@@ -162,7 +166,9 @@ impl Run {
                         let batch = batch.map_err(failed)?;
                         let matched = unmatched(batch.num_rows());
                         let probes = self.index.as_ref().and_then(|index| index.probes(&batch).ok());
-                        self.present = Some(Present { batch, matched, row: 0, kept_row: 0, probes });
+                        let (candidates, matches) = Default::default();
+                        self.present =
+                            Some(Present { batch, matched, row: 0, kept_row: 0, probes, candidates, matches });
                         None
                     }
                     None => {
@@ -202,67 +208,53 @@ impl Run {
         Ok(())
     }
 
-    /// Looks at the next pairs of the present batch.
+    /// Gives the next matches of the present batch, or looks at its next pairs.
     fn portion(&mut self, mut present: Present) -> SqlResult<Option<RecordBatch>> {
-        let (rows, kept_rows) = (present.batch.num_rows(), self.kept.num_rows());
-        if present.row >= rows || kept_rows == 0 {
-            return self.finish_streamed(present);
-        }
-        let searched = self.index.as_mut().and_then(|index| present.searched_pairs(index, self.matches));
-        let (streamed, kept) = searched.unwrap_or_else(|| present.all_pairs(kept_rows));
-        let (streamed, kept) = self.matching(&present.batch, streamed, kept)?;
-        streamed.values().iter().for_each(|row| present.matched.set_bit(*row as usize, true));
-        kept.values().iter().for_each(|row| self.kept_matched.set_bit(*row as usize, true));
-        let joined = match self.kind {
-            Join::Semi | Join::Anti => None,
-            _ => Some(self.joined(&present.batch, &streamed, &kept)?),
-        };
-        self.present = Some(present);
-        Ok(joined)
-    }
-
-    /// The pairs that pass the filter.
-    fn matching(
-        &self,
-        streamed_batch: &RecordBatch,
-        streamed: UInt32Array,
-        kept: UInt32Array,
-    ) -> SqlResult<(UInt32Array, UInt32Array)> {
-        let Some(filter) = self.filter.as_ref().filter(|_| !kept.is_empty()) else { return Ok((streamed, kept)) };
-        let column = |at: &datafusion::physical_plan::joins::utils::ColumnIndex| {
-            let from_kept = (at.side == JoinSide::Right) == self.keep_right;
-            match from_kept {
-                true => gather(self.kept.column(at.index), &kept),
-                false => gather(streamed_batch.column(at.index), &streamed),
+        if present.matches.is_empty() {
+            if present.candidates.is_empty() {
+                let kept_rows = self.kept.num_rows();
+                if present.row >= present.batch.num_rows() || kept_rows == 0 {
+                    return self.finish_streamed(present);
+                }
+                let searched = self.index.as_mut().and_then(|index| present.searched_pairs(index, self.matches));
+                present.candidates = searched.unwrap_or_else(|| present.all_pairs(kept_rows));
             }
+            let matches = self.matching(&present.batch, &mut present.candidates)?;
+            matches.streamed.values().iter().for_each(|row| present.matched.set_bit(*row as usize, true));
+            matches.kept.values().iter().for_each(|row| self.kept_matched.set_bit(*row as usize, true));
+            if !matches!(self.kind, Join::Semi | Join::Anti) {
+                present.matches = matches;
+            }
+        }
+        let joined = (!present.matches.is_empty()).then(|| self.joined(&present.batch, &mut present.matches));
+        self.present = Some(present);
+        joined.transpose()
+    }
+
+    /// Takes the first of the candidates, and answers with those that pass the filter.
+    fn matching(&self, streamed: &RecordBatch, candidates: &mut Pairs) -> SqlResult<Pairs> {
+        let Some(filter) = self.filter.as_ref().filter(|_| !candidates.is_empty()) else {
+            return Ok(candidates.take_first(candidates.len()));
         };
-        let columns = filter.column_indices().iter().map(column).collect::<SqlResult<Vec<_>>>()?;
-        let rows = batch(filter.schema(), columns, streamed.len())?;
+        let column = |at: &ColumnIndex| match (at.side == JoinSide::Right) == self.keep_right {
+            true => (self.kept.column(at.index), Side::Kept),
+            false => (streamed.column(at.index), Side::Streamed),
+        };
+        let (pairs, columns) = candidates.take_batch(&Vec::from_iter(filter.column_indices().iter().map(column)))?;
+        let rows = batch(filter.schema(), columns, pairs.len())?;
         let passes = filter.expression().evaluate(&rows).and_then(|value| value.into_array(rows.num_rows()));
-        let passes = passes.map_err(failed)?;
-        let passes = passes.as_boolean();
-        let keep = |indexes: &UInt32Array| -> SqlResult<UInt32Array> {
-            let kept = arrow::compute::filter(indexes, passes).map_err(|error| from_arrow(&error))?;
-            Ok(kept.as_primitive().clone())
-        };
-        Ok((keep(&streamed)?, keep(&kept)?))
+        pairs.filter(passes.map_err(failed)?.as_boolean())
     }
 
-    /// Columns of pairs, left before right.
-    fn joined(
-        &self,
-        streamed_batch: &RecordBatch,
-        streamed: &UInt32Array,
-        kept: &UInt32Array,
-    ) -> SqlResult<RecordBatch> {
-        let of = |batch: &RecordBatch, indexes: &UInt32Array| {
-            batch.columns().iter().map(|column| gather(column, indexes)).collect::<SqlResult<Vec<_>>>()
-        };
-        let (streamed_columns, kept_columns) = (of(streamed_batch, streamed)?, of(&self.kept, kept)?);
-        batch(&self.schema, self.in_order(streamed_columns, kept_columns), streamed.len())
+    /// Takes the first of the matches, and answers with their columns, left before right.
+    fn joined(&self, streamed: &RecordBatch, matches: &mut Pairs) -> SqlResult<RecordBatch> {
+        let streamed = streamed.columns().iter().map(|column| (column, Side::Streamed)).collect();
+        let kept = self.kept.columns().iter().map(|column| (column, Side::Kept)).collect();
+        let (pairs, columns) = matches.take_batch(&self.in_order(streamed, kept))?;
+        batch(&self.schema, columns, pairs.len())
     }
 
-    fn in_order(&self, mut streamed: Vec<ArrayRef>, mut kept: Vec<ArrayRef>) -> Vec<ArrayRef> {
+    fn in_order<T>(&self, mut streamed: Vec<T>, mut kept: Vec<T>) -> Vec<T> {
         if self.keep_right {
             streamed.append(&mut kept);
             streamed
@@ -320,19 +312,4 @@ fn unmatched(rows: usize) -> BooleanBufferBuilder {
     let mut builder = BooleanBufferBuilder::new(rows);
     builder.append_n(rows, false);
     builder
-}
-
-/// Row numbers of every pair.
-fn pairs(streamed: Range<usize>, kept: Range<usize>) -> (UInt32Array, UInt32Array) {
-    let count = streamed.len() * kept.len();
-    let (mut a, mut b) = (Vec::with_capacity(count), Vec::with_capacity(count));
-    for row in streamed {
-        a.extend(std::iter::repeat_n(row as u32, kept.len()));
-        b.extend(kept.clone().map(|row| row as u32));
-    }
-    (UInt32Array::from(a), UInt32Array::from(b))
-}
-
-fn gather(column: &ArrayRef, indexes: &UInt32Array) -> SqlResult<ArrayRef> {
-    take(column.as_ref(), indexes, None).map_err(|error| from_arrow(&error))
 }

@@ -4,18 +4,22 @@ use std::sync::Arc;
 
 use arrow::{
     array::{ArrayRef, Int64Array, UInt32Array, new_null_array},
-    compute::take,
     datatypes::SchemaRef,
     record_batch::RecordBatch,
 };
 use datafusion::{execution::SendableRecordBatchStream, physical_expr::PhysicalExprRef};
-use fragment::{Column, ColumnBuilder, from_arrow};
+use fragment::{Column, ColumnBuilder};
 use functions::{SetFunction, SetRows};
 use futures::StreamExt;
 use sql_error::SqlResult;
 use types::{Datum, Oid, SqlType};
 
-use super::{Inputs, Operator, keys::evaluate, rows::batch};
+use super::{
+    Inputs, Operator,
+    keys::evaluate,
+    repetition::{BATCH_BYTES, gather, row_bytes},
+    rows::batch,
+};
 use crate::context::{Statement, failed};
 
 /// A function call, lowered.
@@ -45,8 +49,8 @@ pub(crate) struct ProjectSet {
     pub(crate) calls: Arc<Vec<SetFunctionCall>>,
     /// Adds the number of the row within its function call.
     pub(crate) ordinality: bool,
-    /// Input columns that nobody else reads: they are not repeated for every row.
-    pub(crate) spent: Arc<Vec<usize>>,
+    /// Input columns that only the calls read. They become NULL, so that a value is not copied for each of its elements.
+    pub(crate) unread: Arc<Vec<usize>>,
 }
 
 struct Run {
@@ -54,7 +58,7 @@ struct Run {
     input: SendableRecordBatchStream,
     calls: Arc<Vec<SetFunctionCall>>,
     ordinality: bool,
-    spent: Arc<Vec<usize>>,
+    unread: Arc<Vec<usize>>,
     schema: SchemaRef,
     size: usize,
     /// The present input batch, the arguments of each call and the next row to call for.
@@ -69,6 +73,8 @@ struct Output {
     origin: Vec<u32>,
     columns: Vec<ColumnBuilder>,
     numbers: Vec<i64>,
+    /// Of the values of variable width, the input's included.
+    bytes: usize,
 }
 
 impl Operator for ProjectSet {
@@ -82,7 +88,7 @@ impl Operator for ProjectSet {
             input: inputs.single(),
             calls: Arc::clone(&self.calls),
             ordinality: self.ordinality,
-            spent: Arc::clone(&self.spent),
+            unread: Arc::clone(&self.unread),
             schema: Arc::clone(&inputs.schema),
             size: inputs.batch_rows(),
             batch: None,
@@ -117,12 +123,15 @@ impl Run {
         let Some((input, args, mut row)) = self.batch.take() else { return Ok(None) };
         let types = self.calls.iter().flat_map(|call| &call.result);
         let columns = types.map(|oid| ColumnBuilder::new(*oid, self.size.min(1024))).collect();
-        let mut output = Output { origin: Vec::new(), columns, numbers: Vec::new() };
-        while row < input.num_rows() && output.origin.len() < self.size {
+        let mut output = Output { origin: Vec::new(), columns, numbers: Vec::new(), bytes: 0 };
+        while row < input.num_rows() && output.origin.len() < self.size && output.bytes < BATCH_BYTES {
             if self.running.is_none() {
                 self.running = Some((self.start(&args, row)?, 0));
             }
-            if !self.step(&mut output, row as u32)? {
+            if self.step(&mut output, row as u32)? {
+                let repeated = input.columns().iter().enumerate().filter(|(at, _)| !self.unread.contains(at));
+                output.bytes += row_bytes(repeated.map(|(_, column)| column), row);
+            } else {
                 self.running = None;
                 row += 1;
             }
@@ -170,7 +179,10 @@ impl Run {
             for at in 0..call.result.len() {
                 let Some(builder) = columns.next() else { break };
                 match row.as_ref().and_then(|row| row.get(at)) {
-                    Some(value) => builder.append(value)?,
+                    Some(value) => {
+                        output.bytes += value.heap_bytes();
+                        builder.append(value)?;
+                    }
                     None => builder.append_null(),
                 }
             }
@@ -181,9 +193,9 @@ impl Run {
     fn finish(&self, mut output: Output, input: &RecordBatch) -> SqlResult<RecordBatch> {
         let rows = output.origin.len();
         let origin = UInt32Array::from(output.origin);
-        let repeat = |(at, column): (usize, &ArrayRef)| match self.spent.contains(&at) {
+        let repeat = |(at, column): (usize, &ArrayRef)| match self.unread.contains(&at) {
             true => Ok(new_null_array(column.data_type(), rows)),
-            false => take(column.as_ref(), &origin, None).map_err(|error| from_arrow(&error)),
+            false => gather(column, &origin),
         };
         let mut columns = input.columns().iter().enumerate().map(repeat).collect::<SqlResult<Vec<_>>>()?;
         columns.extend(output.columns.iter_mut().map(ColumnBuilder::finish));

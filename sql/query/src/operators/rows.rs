@@ -4,7 +4,7 @@ use std::{collections::VecDeque, sync::Arc};
 
 use arrow::{
     array::{ArrayRef, UInt32Array},
-    compute::{concat_batches, take},
+    compute::concat_batches,
     datatypes::{Schema, SchemaRef},
     record_batch::{RecordBatch, RecordBatchOptions},
 };
@@ -23,6 +23,7 @@ use super::{
     apply::Prefetched,
     keys::{evaluate, relabel},
     memoize::LateralMemo,
+    repetition::{BATCH_BYTES, gather, row_bytes},
     run_ahead,
 };
 use crate::context::{Statement, failed};
@@ -180,6 +181,8 @@ struct LateralRun {
     /// The present left batch, its outer values and the present row.
     batch: Option<(RecordBatch, Vec<super::apply::OuterRow>, usize)>,
     right: Option<SendableRecordBatchStream>,
+    /// What is left of the batch that `right` gave last.
+    rest: Option<RecordBatch>,
     matched: bool,
     /// The results for the next left rows, as far as they have run ahead.
     ahead: VecDeque<Option<Prefetched>>,
@@ -202,6 +205,7 @@ impl Operator for Lateral {
             batch_rows: inputs.batch_rows(),
             batch: None,
             right: None,
+            rest: None,
             matched: false,
             ahead: VecDeque::new(),
             memo: LateralMemo::new(inputs.reservation()),
@@ -217,15 +221,20 @@ impl Operator for Lateral {
 impl LateralRun {
     async fn next(&mut self) -> SqlResult<Option<RecordBatch>> {
         loop {
+            if let Some(rest) = self.rest.take() {
+                tokio::task::consume_budget().await;
+                let rows = rest.num_rows().min(BATCH_BYTES.div_ceil(self.left_bytes().max(1)));
+                self.rest = (rows < rest.num_rows()).then(|| rest.slice(rows, rest.num_rows() - rows));
+                let joined = self.joined(&rest.slice(0, rows))?;
+                if joined.num_rows() > 0 {
+                    self.matched = true;
+                    return Ok(Some(joined));
+                }
+                continue;
+            }
             if let Some(right) = &mut self.right {
                 match right.next().await {
-                    Some(batch) => {
-                        let joined = self.joined(&batch.map_err(failed)?)?;
-                        if joined.num_rows() > 0 {
-                            self.matched = true;
-                            return Ok(Some(joined));
-                        }
-                    }
+                    Some(batch) => self.rest = Some(batch.map_err(failed)?),
                     None => {
                         self.right = None;
                         let unmatched = self.outer && !self.matched;
@@ -251,7 +260,7 @@ impl LateralRun {
                 let next = &outer[*row..outer.len().min(*row + run_ahead::ROWS_MAX)];
                 self.ahead = self.memo.ahead(&self.plan, next).await?.into();
             }
-            if self.filter.is_none() && matches!(self.ahead.front(), Some(Some(Prefetched::Rows(_)))) {
+            if self.filter.is_none() && self.bytes_ahead().is_some_and(|bytes| bytes <= BATCH_BYTES) {
                 match self.joined_ahead()? {
                     joined if joined.num_rows() > 0 => return Ok(Some(joined)),
                     _ => continue,
@@ -269,17 +278,29 @@ impl LateralRun {
         }
     }
 
+    /// Bytes of the present left row.
+    fn left_bytes(&self) -> usize {
+        self.batch.as_ref().map_or(0, |(left, _, row)| row_bytes(left.columns(), *row))
+    }
+
+    /// Bytes of that row beside each of its right rows, if these are there.
+    fn bytes_ahead(&self) -> Option<usize> {
+        let Some(Some(Prefetched::Rows(rows))) = self.ahead.front() else { return None };
+        Some(self.left_bytes() * rows.len().max(1))
+    }
+
     /// The next left rows whose right rows are there, joined in one batch. There is no condition.
     fn joined_ahead(&mut self) -> SqlResult<RecordBatch> {
         let Some(left) = self.batch.as_ref().map(|(left, ..)| left.clone()) else {
             return Err(SqlError::internal("runs are ahead of no left rows"));
         };
-        let (mut places, mut right) = (Vec::new(), Vec::new());
+        let (mut places, mut right, mut room) = (Vec::new(), Vec::new(), BATCH_BYTES);
         while right.len() < self.batch_rows
             && let Some((.., row)) = self.batch
-            && let Some(Some(Prefetched::Rows(mut rows))) =
-                self.ahead.pop_front_if(|next| matches!(next, Some(Prefetched::Rows(_))))
+            && let Some(bytes) = self.bytes_ahead().filter(|bytes| *bytes <= room)
+            && let Some(Some(Prefetched::Rows(mut rows))) = self.ahead.pop_front()
         {
+            room -= bytes;
             if rows.is_empty() && self.outer {
                 rows.push(vec![Datum::Null; self.right_types.len()]);
             }
@@ -288,8 +309,7 @@ impl LateralRun {
             self.advance();
         }
         let places = UInt32Array::from(places);
-        let repeat = |column: &ArrayRef| take(column.as_ref(), &places, None).map_err(|error| from_arrow(&error));
-        let mut columns = left.columns().iter().map(repeat).collect::<SqlResult<Vec<_>>>()?;
+        let mut columns = left.columns().iter().map(|column| gather(column, &places)).collect::<SqlResult<Vec<_>>>()?;
         columns.extend_from_slice(self.right_batch(&right)?.columns());
         batch(&self.schema, columns, right.len())
     }
@@ -312,8 +332,7 @@ impl LateralRun {
     fn left_columns(&self, times: usize) -> SqlResult<Vec<ArrayRef>> {
         let Some((batch, _, row)) = &self.batch else { return Ok(Vec::new()) };
         let indexes = UInt32Array::from(vec![*row as u32; times]);
-        let repeat = |column: &ArrayRef| take(column.as_ref(), &indexes, None).map_err(|error| from_arrow(&error));
-        batch.columns().iter().map(repeat).collect()
+        batch.columns().iter().map(|column| gather(column, &indexes)).collect()
     }
 
     fn joined(&self, right: &RecordBatch) -> SqlResult<RecordBatch> {

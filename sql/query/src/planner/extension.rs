@@ -50,6 +50,8 @@ pub(super) enum Kind {
     ProjectSet {
         functions: Vec<SetCall>,
         ordinality: bool,
+        /// Input columns that nothing above reads.
+        unread: Vec<usize>,
     },
     Window(Vec<WindowCall>),
     /// The first row of each key, in input order.
@@ -144,7 +146,11 @@ impl UserDefinedLogicalNodeCore for Extension {
     }
 
     fn fmt_for_explain(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(UserDefinedLogicalNodeCore::name(self))
+        f.write_str(UserDefinedLogicalNodeCore::name(self))?;
+        match &*self.kind {
+            Kind::ProjectSet { unread, .. } => write!(f, ": unread={unread:?}"),
+            _ => Ok(()),
+        }
     }
 
     fn with_exprs_and_inputs(&self, _: Vec<LogicalExpr>, inputs: Vec<LogicalPlan>) -> Result<Self> {

@@ -1,6 +1,6 @@
 //! From the `optimizer`'s tree to a `LogicalPlan`. Each node's columns are those of its relation, in the same order.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use access::paths::Path;
 use datafusion::{
@@ -12,7 +12,7 @@ use datafusion::{
     },
 };
 use optimizer::{
-    expr::{calls_routine, is_correlated, is_fence, is_volatile},
+    expr::{calls_routine, collect_columns, is_correlated, is_fence, is_volatile},
     ir::{Column, Join, Node, Rel, Scan},
     optimize::{equality::divide, estimate::Estimator},
 };
@@ -122,7 +122,7 @@ impl<'a> Logical<'a> {
             }
             Node::Apply { calls, .. } => Kind::Apply(calls.clone()),
             Node::ProjectSet { functions, ordinality, .. } => {
-                Kind::ProjectSet { functions: functions.clone(), ordinality: *ordinality }
+                Kind::ProjectSet { functions: functions.clone(), ordinality: *ordinality, unread: Vec::new() }
             }
             Node::Window { calls, .. } => Kind::Window(calls.clone()),
             Node::Distinct { input, on } => Kind::Unique(if on.is_empty() { input.all_columns() } else { on.clone() }),
@@ -185,6 +185,7 @@ impl<'a> Logical<'a> {
         exprs: &[Expr],
         rel: &'a Rel,
     ) -> SqlResult<LogicalPlan> {
+        let plan = noting_unread(plan, exprs);
         // Merged into another expression, a row constructor would lose the type that only its column has.
         let is_retyped = |(expr, column): (&Expr, &Column)| {
             matches!(expr, Expr::Row(_)) || expr.sql_type().oid != column.sql_type.oid
@@ -315,6 +316,19 @@ impl<'a> Logical<'a> {
         }
         Ok(LogicalPlan::Union(Union { schema: Arc::clone(inputs[0].schema()), inputs }))
     }
+}
+
+/// Tells set-returning functions which of their input's columns these expressions, their only readers, leave out.
+fn noting_unread(plan: LogicalPlan, exprs: &[Expr]) -> LogicalPlan {
+    let Some(node) = Extension::of(&plan) else { return plan };
+    let (Kind::ProjectSet { functions, ordinality, .. }, [input]) = (&*node.kind, node.inputs.as_slice()) else {
+        return plan;
+    };
+    let mut read = BTreeSet::new();
+    exprs.iter().for_each(|expr| collect_columns(expr, &mut read));
+    let unread = (0..input.schema().fields().len()).filter(|at| !read.contains(at)).collect();
+    let kind = Kind::ProjectSet { functions: functions.clone(), ordinality: *ordinality, unread };
+    Extension { kind: Arc::new(kind), ..node.clone() }.into_plan()
 }
 
 /// For expressions over a relation and its plan.

@@ -196,8 +196,8 @@ impl Physical<'_> {
         let mut lowered = match kind {
             Kind::Barrier => return Ok(input),
             Kind::Compute(exprs) => return lower.project(input, over, exprs, columns),
-            Kind::ProjectSet { functions, ordinality } => {
-                return lower.project_set(input, over, (functions, *ordinality), columns);
+            Kind::ProjectSet { functions, ordinality, unread } => {
+                return lower.project_set(input, over, (functions, *ordinality), unread, columns);
             }
 
             Kind::Interpreted(rows) => return Ok(lower.interpreted(input, rows)),

@@ -41,3 +41,7 @@ SELECT k, random() FROM t LIMIT 5 OFFSET 2
 SELECT k FROM t WHERE x = 1 AND s = now()::text || y AND random() < 0.5
 ;
 SELECT a, row_number() OVER (ORDER BY a, b) FROM big ORDER BY a LIMIT 3
+;
+SELECT sum(k), max(part) FROM t, string_to_table(s, ',') part
+;
+SELECT s, string_to_table(s, ',') FROM t
