@@ -1,5 +1,7 @@
 //! Functions and operators on tsquery.
 
+use std::collections::HashSet;
+
 use sql_error::SqlResult;
 use types::{
     Oid,
@@ -62,7 +64,8 @@ fn indexable(query: &TsQuery) -> SqlResult<String> {
 
 /// Whether every word of the second query is in the first.
 fn contains(query: &TsQuery, other: &TsQuery) -> bool {
-    other.words().all(|wanted| query.words().any(|word| word.text == wanted.text))
+    let words: HashSet<&str> = query.words().map(|word| &*word.text).collect();
+    other.words().all(|wanted| words.contains(&*wanted.text))
 }
 
 fn phrase(left: &TsQuery, right: &TsQuery, by: i32) -> SqlResult<TsQuery> {
