@@ -1,5 +1,7 @@
 //! Upper and lower case, one character at a time.
 
+use crate::interrupt::Polled;
+
 /// One character's other case, where that is one character.
 fn single(mut mapped: impl Iterator<Item = char>, original: char) -> char {
     match (mapped.next(), mapped.next()) {
@@ -24,18 +26,18 @@ pub(crate) fn stored_lower(text: &str) -> String {
     if text.is_ascii() {
         text.to_ascii_lowercase()
     } else {
-        text.chars().map(|c| single(c.to_lowercase(), c)).collect()
+        text.chars().polled().map(|c| single(c.to_lowercase(), c)).collect()
     }
 }
 
 /// Upper case, character by character as the C library does it.
 pub fn upper(text: &str) -> String {
-    if text.is_ascii() { text.to_ascii_uppercase() } else { text.chars().map(upper_char).collect() }
+    if text.is_ascii() { text.to_ascii_uppercase() } else { text.chars().polled().map(upper_char).collect() }
 }
 
 /// Lower case, character by character as the C library does it.
 pub fn lower(text: &str) -> String {
-    if text.is_ascii() { text.to_ascii_lowercase() } else { text.chars().map(lower_char).collect() }
+    if text.is_ascii() { text.to_ascii_lowercase() } else { text.chars().polled().map(lower_char).collect() }
 }
 
 /// Unicode's simple case folding.
@@ -44,7 +46,7 @@ pub fn fold(text: &str) -> String {
         return text.to_ascii_lowercase();
     }
     let mapper = icu_casemap::CaseMapper::new();
-    text.chars().map(|c| mapper.simple_fold(c)).collect()
+    text.chars().polled().map(|c| mapper.simple_fold(c)).collect()
 }
 
 /// Its full folding, in which a character may become several.

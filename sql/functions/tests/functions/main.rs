@@ -7,6 +7,7 @@
 mod catalog;
 mod coverage;
 mod evaluate;
+mod interrupts;
 mod parse;
 mod robust;
 mod signatures;

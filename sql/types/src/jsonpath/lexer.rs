@@ -2,6 +2,8 @@
 
 use sql_error::{SqlError, SqlResult, SqlState};
 
+use crate::interrupt::Polled;
+
 /// A token.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Token {
@@ -45,6 +47,11 @@ fn is_blank(c: char) -> bool {
 /// What words and names of variables are made of.
 fn is_other(c: char) -> bool {
     !is_special(c) && !is_blank(c) && !matches!(c, '\\' | '"')
+}
+
+/// Bytes of the word that a text begins with.
+fn word_length(text: &str) -> usize {
+    text.char_indices().polled().find(|(_, c)| !is_other(*c)).map_or(text.len(), |(at, _)| at)
 }
 
 struct Lexer<'t> {
@@ -92,7 +99,7 @@ impl Lexer<'_> {
                 self.rest = quoted;
                 return self.quoted().map(Token::Variable);
             }
-            let length = name.find(|c| !is_other(c)).unwrap_or(name.len());
+            let length = word_length(name);
             if length > 0 {
                 self.rest = name;
                 return Ok(Token::Variable(self.take(length)));
@@ -112,6 +119,9 @@ impl Lexer<'_> {
     /// A number, unless the text is a word that begins with digits.
     fn number(&mut self) -> SqlResult<Option<Token>> {
         let bytes = self.rest.as_bytes();
+        if !matches!(bytes[0], b'0'..=b'9' | b'.') {
+            return Ok(None);
+        }
         let word = self.rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').next().unwrap_or_default();
         if let Some(plain) =
             crate::text::plain_digits(word).filter(|plain| plain.bytes().all(|byte| byte.is_ascii_digit()))
@@ -140,7 +150,7 @@ impl Lexer<'_> {
             }
         }
         // What is longer wins: 123abc is a word, 1a and 1.5a are numbers with something behind them.
-        let word = self.rest.find(|c| !is_other(c)).unwrap_or(self.rest.len());
+        let word = word_length(self.rest);
         if let Some(junk) = self.rest[end..].chars().next().filter(|c| is_other(*c)) {
             let length = end + junk.len_utf8();
             return if word > length {
@@ -170,7 +180,7 @@ impl Lexer<'_> {
     fn word(&mut self) -> SqlResult<String> {
         let mut out = String::new();
         loop {
-            let end = self.rest.find(|c| !is_other(c)).unwrap_or(self.rest.len());
+            let end = word_length(self.rest);
             out.push_str(&self.take(end));
             if !self.rest.starts_with('\\') {
                 return Ok(out);

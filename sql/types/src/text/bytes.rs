@@ -3,6 +3,10 @@
 use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::invalid_input;
+use crate::interrupt::{self, Polled};
+
+/// Bytes that are written between two polls: a poll costs more than writing one.
+const POLLED_BYTES: usize = 64;
 
 /// Reads bytea: hex after `\x`, otherwise the escape form.
 pub fn parse(text: &str) -> SqlResult<Vec<u8>> {
@@ -15,7 +19,7 @@ pub fn parse(text: &str) -> SqlResult<Vec<u8>> {
 fn parse_hex(hex: &str) -> SqlResult<Vec<u8>> {
     let invalid = |message: String| SqlError::new(SqlState::InvalidParameterValue, message);
     let mut digits = Vec::with_capacity(hex.len());
-    for c in hex.chars() {
+    for c in hex.chars().polled() {
         // Blanks may stand between bytes, not inside of one.
         if c.is_ascii_whitespace() && digits.len() % 2 == 0 {
             continue;
@@ -35,6 +39,7 @@ pub fn parse_escaped(text: &str) -> SqlResult<Vec<u8>> {
     let mut out = Vec::with_capacity(bytes.len());
     let mut at = 0;
     while at < bytes.len() {
+        interrupt::poll();
         match &bytes[at..] {
             [b'\\', b'\\', ..] => {
                 out.push(b'\\');
@@ -61,7 +66,7 @@ pub fn parse_escaped(text: &str) -> SqlResult<Vec<u8>> {
 pub(super) fn write_hex(bytes: &[u8], out: &mut String) {
     const DIGITS: &[u8; 16] = b"0123456789abcdef";
     out.push_str("\\x");
-    for byte in bytes {
+    for byte in bytes.chunks(POLLED_BYTES).polled().flatten() {
         out.push(char::from(DIGITS[usize::from(byte >> 4)]));
         out.push(char::from(DIGITS[usize::from(byte & 15)]));
     }
@@ -69,7 +74,7 @@ pub(super) fn write_hex(bytes: &[u8], out: &mut String) {
 
 /// Writes bytea in the escape form.
 pub(super) fn write_escaped(bytes: &[u8], out: &mut String) {
-    for byte in bytes {
+    for byte in bytes.chunks(POLLED_BYTES).polled().flatten() {
         match byte {
             b'\\' => out.push_str("\\\\"),
             0x20..=0x7e => out.push(char::from(*byte)),
