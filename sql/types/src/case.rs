@@ -2,6 +2,9 @@
 
 use crate::interrupt::Polled;
 
+/// Bytes that are mapped between two checkpoints.
+const PIECE_BYTES: usize = 256;
+
 /// One character's other case, where that is one character.
 fn single(mut mapped: impl Iterator<Item = char>, original: char) -> char {
     match (mapped.next(), mapped.next()) {
@@ -21,35 +24,54 @@ pub fn lower_char(c: char) -> char {
     c.to_lowercase().next().unwrap_or(c)
 }
 
+/// A text in pieces of whole characters, with a checkpoint before each.
+fn pieces(mut text: &str) -> impl Iterator<Item = &str> {
+    let next = move || {
+        let piece;
+        (piece, text) = text.split_at(text.floor_char_boundary(PIECE_BYTES));
+        (!piece.is_empty()).then_some(piece)
+    };
+    std::iter::from_fn(next).polled()
+}
+
+/// Maps each character. `ascii` does the same as `each` for many ASCII characters at once.
+fn mapped(text: &str, ascii: impl Fn(&mut str), each: impl Fn(char) -> char) -> String {
+    let mut out = String::with_capacity(text.len());
+    for piece in pieces(text) {
+        if piece.is_ascii() {
+            let start = out.len();
+            out.push_str(piece);
+            ascii(&mut out[start..]);
+        } else {
+            out.extend(piece.chars().map(&each));
+        }
+    }
+    out
+}
+
 /// Lower case as the keys and hashes of `citext` have it, with İ unchanged. Part of the disk format.
 pub(crate) fn stored_lower(text: &str) -> String {
-    if text.is_ascii() {
-        text.to_ascii_lowercase()
-    } else {
-        text.chars().polled().map(|c| single(c.to_lowercase(), c)).collect()
-    }
+    mapped(text, str::make_ascii_lowercase, |c| single(c.to_lowercase(), c))
 }
 
 /// Upper case, character by character as the C library does it.
 pub fn upper(text: &str) -> String {
-    if text.is_ascii() { text.to_ascii_uppercase() } else { text.chars().polled().map(upper_char).collect() }
+    mapped(text, str::make_ascii_uppercase, upper_char)
 }
 
 /// Lower case, character by character as the C library does it.
 pub fn lower(text: &str) -> String {
-    if text.is_ascii() { text.to_ascii_lowercase() } else { text.chars().polled().map(lower_char).collect() }
+    mapped(text, str::make_ascii_lowercase, lower_char)
 }
 
 /// Unicode's simple case folding.
 pub fn fold(text: &str) -> String {
-    if text.is_ascii() {
-        return text.to_ascii_lowercase();
-    }
     let mapper = icu_casemap::CaseMapper::new();
-    text.chars().polled().map(|c| mapper.simple_fold(c)).collect()
+    mapped(text, str::make_ascii_lowercase, |c| mapper.simple_fold(c))
 }
 
-/// Its full folding, in which a character may become several.
+/// Its full folding, in which a character may become several. What it becomes does not depend on its neighbors.
 pub fn fold_fully(text: &str) -> String {
-    icu_casemap::CaseMapper::new().fold_string(text).into_owned()
+    let mapper = icu_casemap::CaseMapper::new();
+    pieces(text).map(|piece| mapper.fold_string(piece)).collect()
 }

@@ -28,15 +28,21 @@ fn loops_over_one_long_value_end_with_their_statement() {
         let value = Datum::Bytes(letters.as_bytes().into());
         text::write_text(&value, SqlType::new(Oid::BYTEA), &settings, &mut String::new());
     };
-    let loops: [(&str, &dyn Fn()); 8] = [
+    let loops: [(&str, &dyn Fn()); 14] = [
         ("lower", &|| drop(case::lower(&accents))),
         ("upper", &|| drop(case::upper(&accents))),
         ("fold", &|| drop(case::fold(&accents))),
+        ("lower of ASCII", &|| drop(case::lower(&letters))),
+        ("full folding", &|| drop(case::fold_fully(&accents))),
         ("bytea in hex", &|| written(true)),
         ("bytea with escapes", &|| written(false)),
         ("bytea from hex", &|| drop(text::parse_bytea(&format!("\\x{letters}")))),
         ("bytea from escapes", &|| drop(text::parse_bytea(&letters))),
-        ("jsonpath", &|| drop(JsonPath::parse(&letters))),
+        ("a word of jsonpath", &|| drop(JsonPath::parse(&letters))),
+        ("a string of jsonpath", &|| drop(JsonPath::parse(&format!("\"{letters}")))),
+        ("a number of jsonpath", &|| drop(JsonPath::parse(&format!("0.{}e+", "1".repeat(100_000))))),
+        ("blanks of jsonpath", &|| drop(JsonPath::parse(&" ".repeat(100_000)))),
+        ("comments of jsonpath", &|| drop(JsonPath::parse(&"/**/".repeat(100_000)))),
     ];
     for (name, work) in loops {
         let whole = || {
@@ -45,5 +51,15 @@ fn loops_over_one_long_value_end_with_their_statement() {
         };
         let ended = watched(&by, || catching(whole));
         assert_eq!(ended.map_err(|error| error.state()), Err(SqlState::QueryCanceled), "{name}");
+    }
+}
+
+#[test]
+fn case_is_mapped_alike_wherever_the_checkpoints_fall() {
+    for length in 0..600 {
+        let (small, capital) = ("a".repeat(length), "A".repeat(length));
+        assert_eq!(case::lower(&format!("{capital}É𐐀ΣZ{capital}")), format!("{small}é𐐨σz{small}"));
+        assert_eq!(case::upper(&format!("{small}é𐐨ßz{small}")), format!("{capital}É𐐀ßZ{capital}"));
+        assert_eq!(case::fold_fully(&format!("{capital}ẞ𐐀ς{capital}")), format!("{small}ss𐐨σ{small}"));
     }
 }

@@ -2,7 +2,7 @@
 
 use sql_error::{SqlError, SqlResult, SqlState};
 
-use crate::interrupt::Polled;
+use crate::interrupt::{Polled, poll};
 
 /// A token.
 #[derive(Clone, Debug, PartialEq)]
@@ -49,9 +49,13 @@ fn is_other(c: char) -> bool {
     !is_special(c) && !is_blank(c) && !matches!(c, '\\' | '"')
 }
 
-/// Bytes of the word that a text begins with.
+/// Bytes of the characters of some kind that a text begins with.
+fn run_length(text: &str, is_of_kind: impl Fn(char) -> bool) -> usize {
+    text.char_indices().polled().find(|(_, c)| !is_of_kind(*c)).map_or(text.len(), |(at, _)| at)
+}
+
 fn word_length(text: &str) -> usize {
-    text.char_indices().polled().find(|(_, c)| !is_other(*c)).map_or(text.len(), |(at, _)| at)
+    run_length(text, is_other)
 }
 
 struct Lexer<'t> {
@@ -63,10 +67,11 @@ pub(super) fn tokens(text: &str) -> SqlResult<Vec<(Token, String)>> {
     let mut lexer = Lexer { rest: text };
     let mut found = Vec::new();
     loop {
-        lexer.rest = lexer.rest.trim_start_matches(is_blank);
+        lexer.rest = &lexer.rest[run_length(lexer.rest, is_blank)..];
         if let Some(comment) = lexer.rest.strip_prefix("/*") {
             let (_, after) = comment.split_once("*/").ok_or_else(|| syntax("unexpected end of comment", ""))?;
             lexer.rest = after;
+            poll();
             continue;
         }
         let before = lexer.rest;
@@ -86,7 +91,7 @@ impl Lexer<'_> {
     }
 
     fn next(&mut self) -> SqlResult<Token> {
-        crate::interrupt::poll();
+        poll();
         if let Some(token) = self.number()? {
             return Ok(token);
         }
@@ -122,14 +127,14 @@ impl Lexer<'_> {
         if !matches!(bytes[0], b'0'..=b'9' | b'.') {
             return Ok(None);
         }
-        let word = self.rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').next().unwrap_or_default();
+        let word = &self.rest[..run_length(self.rest, |c| c.is_ascii_alphanumeric() || c == '_')];
         if let Some(plain) =
             crate::text::plain_digits(word).filter(|plain| plain.bytes().all(|byte| byte.is_ascii_digit()))
         {
             self.take(word.len());
             return Ok(Some(Token::Integer(plain)));
         }
-        let digits = |from: usize| bytes[from.min(bytes.len())..].iter().take_while(|b| b.is_ascii_digit()).count();
+        let digits = |from: usize| bytes.iter().skip(from).polled().take_while(|b| b.is_ascii_digit()).count();
         // A whole number does not begin with zeros.
         let whole = if bytes[0] == b'0' { 1 } else { digits(0) };
         let mut end = whole;
@@ -167,7 +172,10 @@ impl Lexer<'_> {
     fn quoted(&mut self) -> SqlResult<String> {
         let mut out = String::new();
         loop {
-            let end = self.rest.find(['"', '\\']).ok_or_else(|| syntax("unterminated quoted string", ""))?;
+            let end = run_length(self.rest, |c| !matches!(c, '"' | '\\'));
+            if end == self.rest.len() {
+                return Err(syntax("unterminated quoted string", ""));
+            }
             out.push_str(&self.take(end));
             if self.rest.starts_with('"') {
                 self.rest = &self.rest[1..];
