@@ -87,7 +87,7 @@ pub fn columns_of(expr: &Expr) -> BTreeSet<usize> {
 }
 
 /// Adds the columns an expression reads.
-pub fn collect_columns(expr: &Expr, columns: &mut BTreeSet<usize>) {
+pub(crate) fn collect_columns(expr: &Expr, columns: &mut BTreeSet<usize>) {
     any(expr, &mut |node| {
         if let Expr::Column { index, .. } = node {
             columns.insert(*index);

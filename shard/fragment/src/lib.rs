@@ -43,7 +43,7 @@ pub use error::{from_arrow, from_datafusion, to_datafusion};
 pub use join::{FilteredNodes, HashJoin, InBucket, KeyFilter, KeyFilters};
 pub use keys::{KeyForm, key_array, key_form, key_type};
 pub use logic::{Logic, LogicKind};
-pub use memory::{QueryMemory, batch_bytes};
+pub use memory::{BATCH_BYTES, QueryMemory, batch_bytes};
 pub use ordinals::Ordinals;
 pub use row_by_row::row_by_row;
 pub use rows::{FindValue, RowsBuilder, ScanColumn};

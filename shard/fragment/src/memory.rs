@@ -40,8 +40,11 @@ const ALLOWANCE_PART: usize = 256;
 /// The same where the memory of its role or database is used up.
 const POOL_ALLOWANCE_BYTES: usize = 1 << 20;
 
-/// What an operator that can spill is granted for its first batch in any case: a few times the bytes at which a shard ends one.
-const FIRST_BATCH_BYTES: usize = 32 << 20;
+/// Bytes of values at which a batch ends although it has few rows. It has at least one row, however wide.
+pub const BATCH_BYTES: usize = 4 << 20;
+
+/// What an operator that can spill is granted for its first batch in any case.
+const FIRST_BATCH_BYTES: usize = 8 * BATCH_BYTES;
 
 /// Memory that a sort sets aside for merging what it has spilled, unless that is more than its part of all memory. A sort of
 /// several partitions sets it aside for each.

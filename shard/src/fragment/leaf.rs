@@ -22,8 +22,8 @@ use datafusion::{
     physical_plan::ExecutionPlan,
 };
 use fragment::{
-    FragmentTransport, LeafSource, RowsBuilder, ScanColumn, ScanLeaf, ScanSpec, Selection, from_arrow, from_datafusion,
-    to_datafusion,
+    BATCH_BYTES, FragmentTransport, LeafSource, RowsBuilder, ScanColumn, ScanLeaf, ScanSpec, Selection, from_arrow,
+    from_datafusion, to_datafusion,
 };
 use futures::Stream;
 use parking_lot::Mutex;
@@ -33,8 +33,6 @@ use tokio::sync::mpsc;
 use super::{PartResult, spans::SpanReader};
 use crate::columnar::SEGMENT_ROWS;
 
-/// Bytes of row values after which a batch is closed although it has few rows.
-pub(super) const BATCH_BYTES: usize = 4 << 20;
 /// A small table has a tiny segment in each slot. Such pieces are joined until they reach one of these bounds, since each batch
 /// costs every operator some microseconds.
 const JOINED_ROWS: u64 = 1024;

@@ -8,12 +8,14 @@ use std::{
 
 use arrow::array::{ArrayRef, RecordBatch, UInt32Array};
 use bytes::Bytes;
-use fragment::{Encoded, FindValue, RowsBuilder, ScanColumn, Selection, from_arrow, from_datafusion, merge_rows};
+use fragment::{
+    BATCH_BYTES, Encoded, FindValue, RowsBuilder, ScanColumn, Selection, from_arrow, from_datafusion, merge_rows,
+};
 use proto::after_prefix;
 use sql_error::SqlResult;
 use storage::Span;
 
-use super::{above::Values, leaf::BATCH_BYTES, spans::failed};
+use super::{above::Values, spans::failed};
 use crate::{
     columnar::{Changes, ColumnarCache, Found, SEGMENT_ROWS, Segment, Ticket},
     mvcc::{Direction, ReadView},

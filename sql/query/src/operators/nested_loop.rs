@@ -76,7 +76,7 @@ struct Present {
     probes: Option<Vec<Probe>>,
     /// What is left of the last portion: the pairs that the filter has not seen, and those that it has passed.
     candidates: Pairs,
-    matches: Pairs,
+    passed: Pairs,
 }
 
 impl Present {
@@ -166,9 +166,9 @@ impl Run {
                         let batch = batch.map_err(failed)?;
                         let matched = unmatched(batch.num_rows());
                         let probes = self.index.as_ref().and_then(|index| index.probes(&batch).ok());
-                        let (candidates, matches) = Default::default();
+                        let (candidates, passed) = Default::default();
                         self.present =
-                            Some(Present { batch, matched, row: 0, kept_row: 0, probes, candidates, matches });
+                            Some(Present { batch, matched, row: 0, kept_row: 0, probes, candidates, passed });
                         None
                     }
                     None => {
@@ -210,7 +210,7 @@ impl Run {
 
     /// Gives the next matches of the present batch, or looks at its next pairs.
     fn portion(&mut self, mut present: Present) -> SqlResult<Option<RecordBatch>> {
-        if present.matches.is_empty() {
+        if present.passed.is_empty() {
             if present.candidates.is_empty() {
                 let kept_rows = self.kept.num_rows();
                 if present.row >= present.batch.num_rows() || kept_rows == 0 {
@@ -223,10 +223,10 @@ impl Run {
             matches.streamed.values().iter().for_each(|row| present.matched.set_bit(*row as usize, true));
             matches.kept.values().iter().for_each(|row| self.kept_matched.set_bit(*row as usize, true));
             if !matches!(self.kind, Join::Semi | Join::Anti) {
-                present.matches = matches;
+                present.passed = matches;
             }
         }
-        let joined = (!present.matches.is_empty()).then(|| self.joined(&present.batch, &mut present.matches));
+        let joined = (!present.passed.is_empty()).then(|| self.joined(&present.batch, &mut present.passed));
         self.present = Some(present);
         joined.transpose()
     }

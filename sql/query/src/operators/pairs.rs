@@ -9,7 +9,7 @@ use arrow::{
 use fragment::from_arrow;
 use sql_error::SqlResult;
 
-use super::repetition::{fitting, gather};
+use super::repetition::{gather, rows_that_fit};
 
 #[derive(Clone, Copy)]
 pub(super) enum Side {
@@ -72,7 +72,7 @@ impl Pairs {
 
     /// Takes as many of the first pairs as make a batch of these columns, and answers with them and their values.
     pub(super) fn take_batch(&mut self, columns: &[(&ArrayRef, Side)]) -> SqlResult<(Self, Vec<ArrayRef>)> {
-        let count = fitting(self.len(), columns.iter().map(|(column, side)| (*column, self.positions(*side))));
+        let count = rows_that_fit(self.len(), columns.iter().map(|(column, side)| (*column, self.positions(*side))));
         let first = self.take_first(count);
         let values =
             columns.iter().map(|(column, side)| gather(column, first.positions(*side))).collect::<SqlResult<_>>()?;

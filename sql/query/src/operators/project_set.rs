@@ -8,7 +8,7 @@ use arrow::{
     record_batch::RecordBatch,
 };
 use datafusion::{execution::SendableRecordBatchStream, physical_expr::PhysicalExprRef};
-use fragment::{Column, ColumnBuilder};
+use fragment::{BATCH_BYTES, Column, ColumnBuilder};
 use functions::{SetFunction, SetRows};
 use futures::StreamExt;
 use sql_error::SqlResult;
@@ -17,7 +17,7 @@ use types::{Datum, Oid, SqlType};
 use super::{
     Inputs, Operator,
     keys::evaluate,
-    repetition::{BATCH_BYTES, gather, row_bytes},
+    repetition::{gather, row_bytes},
     rows::batch,
 };
 use crate::context::{Statement, failed};
@@ -124,15 +124,16 @@ impl Run {
         let types = self.calls.iter().flat_map(|call| &call.result);
         let columns = types.map(|oid| ColumnBuilder::new(*oid, self.size.min(1024))).collect();
         let mut output = Output { origin: Vec::new(), columns, numbers: Vec::new(), bytes: 0 };
+        let mut input_bytes = None;
         while row < input.num_rows() && output.origin.len() < self.size && output.bytes < BATCH_BYTES {
             if self.running.is_none() {
                 self.running = Some((self.start(&args, row)?, 0));
             }
             if self.step(&mut output, row as u32)? {
                 let repeated = input.columns().iter().enumerate().filter(|(at, _)| !self.unread.contains(at));
-                output.bytes += row_bytes(repeated.map(|(_, column)| column), row);
+                output.bytes += *input_bytes.get_or_insert_with(|| row_bytes(repeated.map(|(_, column)| column), row));
             } else {
-                self.running = None;
+                (self.running, input_bytes) = (None, None);
                 row += 1;
             }
         }

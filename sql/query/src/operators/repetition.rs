@@ -8,11 +8,8 @@ use arrow::{
     compute::take,
     datatypes::DataType,
 };
-use fragment::from_arrow;
+use fragment::{BATCH_BYTES, from_arrow};
 use sql_error::SqlResult;
-
-/// Bytes of values at which a batch ends, as a shard's does. A batch has at least one row, however wide.
-pub(super) const BATCH_BYTES: usize = 4 << 20;
 
 /// Where the values of a column begin and end, unless they have a fixed width.
 fn offsets(column: &ArrayRef) -> Option<&[i32]> {
@@ -33,7 +30,10 @@ pub(super) fn row_bytes<'a>(columns: impl IntoIterator<Item = &'a ArrayRef>, row
 }
 
 /// How many of `rows` rows make the next batch. Each column comes with the positions of its values for these rows.
-pub(super) fn fitting<'a>(rows: usize, columns: impl IntoIterator<Item = (&'a ArrayRef, &'a UInt32Array)>) -> usize {
+pub(super) fn rows_that_fit<'a>(
+    rows: usize,
+    columns: impl IntoIterator<Item = (&'a ArrayRef, &'a UInt32Array)>,
+) -> usize {
     let columns: Vec<_> =
         columns.into_iter().filter_map(|(column, positions)| Some((offsets(column)?, positions.values()))).collect();
     if columns.is_empty() {

@@ -12,7 +12,7 @@ use datafusion::{
     execution::SendableRecordBatchStream, physical_expr::PhysicalExprRef,
     physical_plan::stream::RecordBatchStreamAdapter,
 };
-use fragment::{ColumnBuilder, from_arrow, null_array};
+use fragment::{BATCH_BYTES, ColumnBuilder, from_arrow, null_array};
 use futures::{StreamExt, TryStreamExt, stream};
 use optimizer::virtual_tables::Wanted;
 use sql_error::{SqlError, SqlResult};
@@ -23,7 +23,7 @@ use super::{
     apply::Prefetched,
     keys::{evaluate, relabel},
     memoize::LateralMemo,
-    repetition::{BATCH_BYTES, gather, row_bytes},
+    repetition::{gather, row_bytes},
     run_ahead,
 };
 use crate::context::{Statement, failed};

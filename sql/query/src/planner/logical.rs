@@ -12,7 +12,7 @@ use datafusion::{
     },
 };
 use optimizer::{
-    expr::{calls_routine, collect_columns, is_correlated, is_fence, is_volatile},
+    expr::{calls_routine, columns_of, is_correlated, is_fence, is_volatile},
     ir::{Column, Join, Node, Rel, Scan},
     optimize::{equality::divide, estimate::Estimator},
 };
@@ -324,8 +324,7 @@ fn noting_unread(plan: LogicalPlan, exprs: &[Expr]) -> LogicalPlan {
     let (Kind::ProjectSet { functions, ordinality, .. }, [input]) = (&*node.kind, node.inputs.as_slice()) else {
         return plan;
     };
-    let mut read = BTreeSet::new();
-    exprs.iter().for_each(|expr| collect_columns(expr, &mut read));
+    let read: BTreeSet<usize> = exprs.iter().flat_map(columns_of).collect();
     let unread = (0..input.schema().fields().len()).filter(|at| !read.contains(at)).collect();
     let kind = Kind::ProjectSet { functions: functions.clone(), ordinality: *ordinality, unread };
     Extension { kind: Arc::new(kind), ..node.clone() }.into_plan()
