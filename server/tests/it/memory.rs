@@ -123,7 +123,7 @@ async fn a_wide_value_beside_many_rows_comes_in_small_batches() {
     let tables = "CREATE TABLE wide AS SELECT k, repeat('x', 1 + k % 2 * 80000) v FROM generate_series(0, 2) k;
         CREATE TABLE many AS SELECT g FROM generate_series(1, 8000) g; ANALYZE";
     client.batch_execute(tables).await.expect("two tables");
-    let peak = || process.memory("VmHWM").expect("the server lives");
+    let peak = || process.memory_bytes("VmHWM").expect("the server lives");
     let before = peak();
     for (rows, expected) in [
         ("(SELECT v, generate_series(1, 8000) g FROM wide) s", "24000 736036000"),

@@ -76,7 +76,7 @@ impl Process {
     }
 
     /// Bytes by a line of its status in /proc, such as `VmRSS`. One that has ended has none.
-    pub(crate) fn memory(&self, name: &str) -> Option<usize> {
+    pub(crate) fn memory_bytes(&self, name: &str) -> Option<usize> {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.id())).ok()?;
         let line = status.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))?;
         line.trim().trim_end_matches(" kB").parse().ok().map(|kilobytes: usize| kilobytes << 10)

@@ -76,7 +76,7 @@ impl Server {
             let asked = Instant::now();
             let mut answer = pin!(self.other.simple_query("SELECT 1"));
             let answer = loop {
-                seen.resident_bytes = seen.resident_bytes.max(self.process.memory("VmRSS").unwrap_or(0));
+                seen.resident_bytes = seen.resident_bytes.max(self.process.memory_bytes("VmRSS").unwrap_or(0));
                 if seen.resident_bytes > MEMORY_CAP_BYTES {
                     return "the server is beyond its memory cap".to_owned();
                 }
