@@ -41,6 +41,7 @@ pub(crate) struct Caller {
 }
 
 impl Caller {
+    #[boxed::future]
     pub(crate) async fn new_shard(&self, engine: &Engine, retention_seconds: u32) -> SqlResult<u64> {
         let mut session = self.session(engine).await?;
         let made = async {
@@ -57,6 +58,7 @@ impl Caller {
         end(session, made).await
     }
 
+    #[boxed::future]
     pub(crate) async fn close_shard(&self, engine: &Engine, shard: u64) -> SqlResult<()> {
         if !is_installed(&engine.store().catalog().get(self.database).await?.catalog)? {
             return Err(SqlError::new(SqlState::UndefinedTable, "the database has no key-value shards"));
