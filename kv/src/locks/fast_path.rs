@@ -11,6 +11,8 @@
 //! * A node that does not answer is passed over only once its [lease](crate::node_lease) has ended. Its holders cannot commit then,
 //!   and it closes the path for all of the shard's strong locks before it takes a lock under its next lease.
 //! * A path reopens only if the shard has said, after the last closing, that the locker has no strong lock.
+//! * After a transfer it reopens only once the locker has ended too. Its request may still be on its way to the shard's queue, and
+//!   later readers would pass it.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -34,7 +36,7 @@ use crate::{
 
 /// Parts of the set of holders, so that sessions do not wait for each other.
 const PARTS: usize = 16;
-/// How long a coordinator may take to say whether a strong locker has ended, below cluster version 4.
+/// How long a coordinator may take to say whether a strong locker has ended.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(1);
 /// A node asks whether a strong locker has ended after the first time, and then less and less often.
 const ASK_AFTER: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
@@ -49,10 +51,18 @@ pub(crate) struct FastPath {
     holders: [Mutex<HashMap<TxnId, Holder, ahash::RandomState>>; PARTS],
     /// What strong lockers have asked for.
     closed: Mutex<BTreeMap<(LockedObject, TxnId), ObjectModes>>,
-    /// How often each of them has closed the path. Locked before `closed`.
-    closings: Mutex<BTreeMap<TxnId, u64>>,
+    /// Locked before `closed`.
+    closings: Mutex<BTreeMap<TxnId, Closings>>,
     /// The length of `closed`, which spares its lock while it is empty.
     closed_count: AtomicUsize,
+}
+
+/// How one strong locker has closed the path.
+#[derive(Clone, Copy, Default, PartialEq)]
+struct Closings {
+    count: u64,
+    /// The shard knew of its lock at the last one.
+    is_at_shard: bool,
 }
 
 #[derive(Default)]
@@ -106,10 +116,16 @@ impl FastPath {
     }
 
     /// Closes the path and answers the conflicting locks, and whether the locker is new here.
-    fn close(&self, locker: TxnId, wanted: &BTreeMap<LockedObject, ObjectModes>) -> (Vec<kv::HeldLock>, bool) {
+    fn close(
+        &self,
+        locker: TxnId,
+        wanted: &BTreeMap<LockedObject, ObjectModes>,
+        is_at_shard: bool,
+    ) -> (Vec<kv::HeldLock>, bool) {
         let (mut closings, mut closed) = (self.closings.lock(), self.closed.lock());
-        let count = closings.entry(locker).or_default();
-        let is_new = std::mem::replace(count, *count + 1) == 0;
+        let own = closings.entry(locker).or_default();
+        let is_new = own.count == 0;
+        *own = Closings { count: own.count + 1, is_at_shard };
         for (object, modes) in wanted {
             let known = closed.entry((*object, locker)).or_default();
             *known = known.with(*modes);
@@ -138,10 +154,10 @@ impl FastPath {
         self.reopen_if(locker, |_| true);
     }
 
-    /// The same depending on how often it has closed the path. Answers whether that is open now.
-    fn reopen_if(&self, locker: TxnId, is_over: impl FnOnce(u64) -> bool) -> bool {
+    /// The same depending on how it has closed the path. Answers whether that is open now.
+    fn reopen_if(&self, locker: TxnId, is_over: impl FnOnce(Closings) -> bool) -> bool {
         let mut closings = self.closings.lock();
-        if closings.get(&locker).is_some_and(|count| !is_over(*count)) {
+        if closings.get(&locker).is_some_and(|own| !is_over(*own)) {
             return false;
         }
         closings.remove(&locker);
@@ -222,7 +238,7 @@ impl Client {
 
     /// Answers the conflicting locks that it has not brought to the shard.
     async fn close_fast_path(&self, close: &kv::CloseFastPath) -> Result<Vec<kv::HeldLock>> {
-        let found = self.close_for(&close.locks, close.node != self.node());
+        let found = self.close_for(&close.locks, close.node != self.node(), close.is_granted);
         if close.is_granted {
             return Ok(found);
         }
@@ -236,7 +252,7 @@ impl Client {
     }
 
     /// Closes the path for the locks of one transaction. One that runs here reopens it by itself.
-    fn close_for(&self, locks: &[kv::HeldLock], is_foreign: bool) -> Vec<kv::HeldLock> {
+    fn close_for(&self, locks: &[kv::HeldLock], is_foreign: bool, is_at_shard: bool) -> Vec<kv::HeldLock> {
         let Some(locker) = locks.first().map(|lock| TxnId(lock.txn)) else { return Vec::new() };
         let mut wanted: BTreeMap<LockedObject, ObjectModes> = BTreeMap::new();
         for (object, modes) in
@@ -244,7 +260,7 @@ impl Client {
         {
             wanted.entry(object).and_modify(|known| *known = known.with(modes)).or_insert(modes);
         }
-        let (found, is_new) = self.inner.fast_path.close(locker, &wanted);
+        let (found, is_new) = self.inner.fast_path.close(locker, &wanted, is_at_shard);
         if is_new && is_foreign {
             self.reopen_later(locker);
         }
@@ -255,7 +271,7 @@ impl Client {
     pub(crate) async fn learn_strong_locks(&self) -> Result<()> {
         let mut locks = self.strong_locks(TxnId::default()).await?;
         locks.sort_by_key(|lock| lock.txn);
-        locks.chunk_by(|a, b| a.txn == b.txn).for_each(|of_one| drop(self.close_for(of_one, true)));
+        locks.chunk_by(|a, b| a.txn == b.txn).for_each(|of_one| drop(self.close_for(of_one, true, true)));
         Ok(())
     }
 
@@ -289,7 +305,8 @@ impl Client {
                 pause = (pause * 2).min(ASK_AFTER.1);
                 let Some(client) = client.upgrade().map(|inner| Self { inner }) else { return };
                 let Some(closings) = client.inner.fast_path.closings.lock().get(&locker).copied() else { return };
-                if client.has_unlocked(locker).await && client.inner.fast_path.reopen_if(locker, |now| now == closings)
+                if client.has_unlocked(locker, closings).await
+                    && client.inner.fast_path.reopen_if(locker, |now| now == closings)
                 {
                     return;
                 }
@@ -297,12 +314,16 @@ impl Client {
         });
     }
 
-    async fn has_unlocked(&self, locker: TxnId) -> bool {
-        if self.cluster_version() >= ClusterVersion::NODE_LEASES {
-            let locks = self.strong_locks(locker).await;
-            let locks = locks.inspect_err(|error| tracing::debug!(%error, "the fast path stays closed for now"));
-            return locks.is_ok_and(|locks| locks.is_empty());
+    async fn has_unlocked(&self, locker: TxnId, closings: Closings) -> bool {
+        if self.cluster_version() < ClusterVersion::NODE_LEASES {
+            return self.has_locker_ended(locker).await;
         }
+        let locks = self.strong_locks(locker).await;
+        let locks = locks.inspect_err(|error| tracing::debug!(%error, "the fast path stays closed for now"));
+        locks.is_ok_and(|locks| locks.is_empty()) && (closings.is_at_shard || self.has_locker_ended(locker).await)
+    }
+
+    async fn has_locker_ended(&self, locker: TxnId) -> bool {
         let asked = [locker];
         let ended = self.find_ended(NodeId(locker.coordinator().node), NodeId(self.node()), &asked);
         // Without an answer it has gone with its node.
@@ -320,7 +341,7 @@ mod tests {
     fn closing_transfers_and_refuses_only_what_conflicts() {
         let (path, table) = (FastPath::default(), LockedObject::relation(5, 20_000));
         assert!(path.take(TxnId(1), table, AccessShare.into()) && path.take(TxnId(2), table, RowExclusive.into()));
-        let (found, _) = path.close(TxnId(3), &[(table, Share.into())].into());
+        let (found, _) = path.close(TxnId(3), &[(table, Share.into())].into(), false);
         assert_eq!(found, [held_lock(TxnId(2), table, RowExclusive.into())]);
         assert!(path.take(TxnId(4), table, AccessShare.into()) && !path.take(TxnId(4), table, RowExclusive.into()));
         assert_eq!((path.end(TxnId(1)), path.end(TxnId(2))), (Vec::new(), vec![table]));

@@ -172,6 +172,7 @@ impl Txn {
                 break;
             }
             closing.transfer((timeout_ms > 0).then(|| began + Duration::from_millis(timeout_ms.into()))).await?;
+            pause::task("strong lock: between the transfer and the wait").await;
         }
         Err(Error::LockNotAvailable { key })
     }

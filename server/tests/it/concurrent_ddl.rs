@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 
 use crate::{
-    cluster::{Cluster, eventually},
+    cluster::{Cluster, eventually, metric},
     process::Process,
     protocol::server::{ask, done, state, value},
     raw::{Raw, message, text},
@@ -144,6 +144,31 @@ fn ddl_waits_for_readers_of_other_nodes_and_they_for_it() {
     done(&early.query("commit"));
     done(&changer.until_ready());
     assert_eq!(value(&late.until_ready()).as_deref(), Some("3"));
+}
+
+/// To other nodes, a locker that has given up looks like one whose request is still on its way to the queue.
+#[test]
+fn the_fast_path_stays_closed_until_a_locker_without_a_grant_has_ended() {
+    let cluster = Cluster::start(3);
+    let [mut early, mut locker, mut late] = [0, 1, 2].map(|at| Raw::session(cluster.nodes[at].sql));
+    let mut is_open = || {
+        done(&late.query("begin; table t"));
+        let is_fast = cluster.nodes.iter().all(|node| metric(node, "sharddb_locked_keys") == 0);
+        done(&late.query("commit"));
+        is_fast
+    };
+    done(&early.query("create table t ()"));
+    done(&early.query("begin; table t"));
+    assert_eq!(state(&locker.query("begin; set local lock_timeout = '1s'; savepoint s; lock t")), "55P03");
+    done(&locker.query("rollback to s"));
+    done(&early.query("commit"));
+    // Longer than the pause between a node's questions about the locker.
+    for _ in 0..15 {
+        assert!(!is_open());
+        std::thread::sleep(std::time::Duration::from_millis(100));
+    }
+    done(&locker.query("commit"));
+    eventually("it reopens", is_open);
 }
 
 #[test]
