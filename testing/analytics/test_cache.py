@@ -224,6 +224,7 @@ def test_files_may_be_damaged_or_deleted_and_go_with_their_rows(node):
     eventually("no files", lambda: not files(node) and not node.metric("columnar_disk_bytes"))
 
 
+@pytest.mark.slow
 def test_a_new_leader_has_the_columns():
     with cluster(3) as nodes:
         nodes[-1].sql(f"{TABLE}; ANALYZE t")

@@ -88,6 +88,7 @@ def test_a_table_that_was_split_keeps_its_storage(node):
     assert (node.sql(SUMS), storage(node)) == (WHOLE, before)
 
 
+@pytest.mark.slow
 def test_an_index_and_statistics_of_a_large_table(node):
     node.sql("CREATE TABLE t AS SELECT g id, g / 3 third, CASE WHEN g <= 100000 THEN g % 7 END few FROM generate_series(1, 150000) g")
     node.sql("INSERT INTO t VALUES (0, 5); DELETE FROM t WHERE id = 149999; CREATE INDEX ON t ((third % 25000))")
@@ -134,6 +135,7 @@ def test_rows_that_are_parsed_in_parallel_keep_their_order_and_their_lines(node,
     assert node.value("SELECT count(*) FROM t WHERE n = id + 1") == (0 if error else 12_000)
 
 
+@pytest.mark.slow
 def test_statistics_from_sampled_blocks(node):
     node.sql("""CREATE TABLE t (id int PRIMARY KEY, pair int, few int, note text) WITH (autovacuum_enabled = false);
         INSERT INTO t SELECT g, g / 2, nullif(g % 8, 0), repeat('x', 1800) FROM generate_series(1, 40000) g""")

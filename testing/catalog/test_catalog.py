@@ -75,6 +75,7 @@ def test_a_dump_restores_into_postgresql_as_the_same_database(databases, tmp_pat
     assert (list(restored - original), list(original - restored)) == ([], [])
 
 
+@pytest.mark.slow
 def test_no_filter_or_join_changes_an_answer(databases):
     connection, checked, wrong = databases[1].connection, 0, []
     for (name,) in connection.execute(contents.RELATIONS).fetchall():

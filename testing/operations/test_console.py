@@ -98,7 +98,7 @@ def run(page, statements):
     page.keyboard.press("Control+Enter")
 
 
-@pytest.mark.parametrize(("theme", "width"), [("light", 1360), ("dark", 390)])
+@pytest.mark.parametrize(("theme", "width"), [("light", 1360), pytest.param("dark", 390, marks=pytest.mark.slow)])
 def test_every_page_by_keyboard(page, theme, width):
     page.emulate_media(color_scheme=theme)
     page.set_viewport_size({"width": width, "height": 820})

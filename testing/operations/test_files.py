@@ -5,6 +5,7 @@ import signal
 import subprocess
 from pathlib import Path
 
+import pytest
 from servers import BINARY, Node, cluster, eventually
 
 MARK = "\ufeff"
@@ -20,6 +21,7 @@ def sharddb(*arguments: str | Path, **variables: str) -> subprocess.CompletedPro
     return subprocess.run([BINARY, *arguments], capture_output=True, text=True, check=False, env=os.environ | variables)
 
 
+@pytest.mark.slow
 def test_a_byte_order_mark_is_no_part_of_a_passphrase(tmp_path: Path) -> None:
     marked, typed = saved(tmp_path / "marked", "sesame\n"), tmp_path / "typed"
     typed.write_text("sesame")

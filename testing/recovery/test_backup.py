@@ -75,7 +75,7 @@ def test_a_wrong_delete_is_undone(node, database, tmp_path):
     assert node.error(f"RESTORE TABLE customers {restore}").startswith("42704")
 
 
-@pytest.mark.parametrize("key", ["", " WITH (passphrase = 'open sesame')"])
+@pytest.mark.parametrize("key", ["", pytest.param(" WITH (passphrase = 'open sesame')", marks=pytest.mark.slow)])
 def test_damage_is_found_and_nothing_is_restored(node, database, tmp_path, key):
     node.sql("CREATE TABLE t (id int PRIMARY KEY, v text)", database)
     for n in range(3):

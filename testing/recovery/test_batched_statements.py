@@ -89,6 +89,8 @@ ERRORS = {
     "a_routine_changes_a_later_row": "27000",
     "a_late_row_fails_the_condition": "22012",
 }
+# Each case loads its table anew, so the short form has one of each kind.
+SAMPLE = ["merge", "update_with_triggers", "new_keys", "a_tree_goes", "a_routine_changes_a_later_row"]
 
 
 @pytest.fixture(scope="module")
@@ -119,7 +121,7 @@ def outcome(server, statement):
     return state, tags, server.sql("SELECT * FROM t ORDER BY id"), sorted(server.sql("SELECT left(line, 30) FROM log"))
 
 
-@pytest.mark.parametrize("name", CASES)
+@pytest.mark.parametrize("name", [*SAMPLE, *(pytest.param(name, marks=pytest.mark.slow) for name in CASES if name not in SAMPLE)])
 def test_as_in_postgresql(pair, gateway, name):
     setup, statement = CASES[name]
     for server in pair:

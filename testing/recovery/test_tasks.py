@@ -146,6 +146,7 @@ def test_a_directory_that_only_the_gateway_sees_gets_every_file(shared, tmp_path
     assert node.value(f"VERIFY BACKUPS IN '{tmp_path}'") == 1
 
 
+@pytest.mark.slow
 def test_each_ends_right_when_a_worker_is_killed(shared, tmp_path):
     node = shared.gateway
     for text in [f"BACKUP DATABASE postgres TO '{tmp_path}'", f"RESTORE TABLE origin AS back FROM '{tmp_path}'", "CREATE INDEX ON back (k)"]:

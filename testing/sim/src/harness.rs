@@ -2,12 +2,11 @@
 //! process before.
 //!
 //! `--seed N` simulates one seed in this process; `--trace` prints what happens, and `RUST_LOG` shows what nodes log.
-//! `SHARDDB_SIM_SEEDS=1..500` simulates other seeds than the usual ones.
+//! `SHARDDB_SIM_SEEDS=1..500` simulates other seeds than the usual ones, and `SHARDDB_SIM_EVERY=4` every fourth of the usual sample.
 
 use std::{
     env,
     io::{self, Write},
-    ops::Range,
     process::{Command, ExitCode, Output},
     thread,
 };
@@ -23,10 +22,8 @@ const CPU_SECONDS_MAX: u64 = 300;
 
 /// The seeds of the usual run.
 pub struct Seeds {
-    /// With three nodes.
-    pub small: Range<u64>,
-    /// With up to five.
-    pub large: Range<u64>,
+    /// Seeds that stand for all.
+    pub sample: Vec<u64>,
     /// Other seeds, which have found a fault.
     pub regressions: &'static [u64],
     /// Seeds that are simulated twice, and how many nodes they have.
@@ -75,7 +72,9 @@ fn simulated(seed: u64, arguments: &[&str]) -> Output {
 
 fn seeds(usual: &Seeds) -> Vec<u64> {
     let Ok(wanted) = env::var("SHARDDB_SIM_SEEDS") else {
-        return usual.large.clone().chain(usual.small.clone()).chain(usual.regressions.iter().copied()).collect();
+        let parse = |every: String| every.parse().expect("SHARDDB_SIM_EVERY is a number");
+        let every = env::var("SHARDDB_SIM_EVERY").map_or(1, parse);
+        return usual.sample.iter().step_by(every).chain(usual.regressions).copied().collect();
     };
     let number = |text: &str| text.parse::<u64>().expect("SHARDDB_SIM_SEEDS is a range of numbers such as 1..500");
     match wanted.split_once("..") {

@@ -6,7 +6,7 @@ use sharddb_sim::{ManyNodesWorkloads, harness};
 use tokio::runtime::Builder;
 
 fn main() -> ExitCode {
-    let seeds = harness::Seeds { small: 1..2, large: 0..0, regressions: &[], twice: &[] };
+    let seeds = harness::Seeds { sample: vec![1], regressions: &[], twice: &[] };
     let runtime = || Builder::new_current_thread().enable_time().start_paused(true).build().expect("a runtime starts");
     harness::main::<ManyNodesWorkloads>(&seeds, runtime)
 }

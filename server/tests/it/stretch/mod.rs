@@ -4,8 +4,8 @@
 //! within its memory, and answer another connection meanwhile although it has a single worker thread.
 //!
 //! What need not work gets a `statement_timeout` of `SHARDDB_STRETCH_SECONDS`, which an unoptimized server often meets. With
-//! `--no-capture` each outcome is shown with its time. Those timeouts are most of this test's time, so with
-//! `SHARDDB_STRETCH_EVERY=4` only every fourth construct is stretched beyond the size that must work.
+//! `--no-capture` each outcome is shown with its time. With `SHARDDB_STRETCH_EVERY=8` only every eighth construct is
+//! stretched beyond the smallest size.
 
 use std::{collections::BTreeSet, pin::pin, time::Duration};
 
@@ -144,8 +144,8 @@ async fn stretch(section: &str) {
     for (at, line) in lines.lines().take_while(|line| !line.is_empty()).enumerate() {
         let (works, template) = line.split_once(' ').expect("a size and a text");
         let works: usize = works.parse().expect("a size");
-        let sizes = SIZES.into_iter().filter(|size| *size <= works || at.is_multiple_of(every));
-        for size in sizes.chain([works]).collect::<BTreeSet<_>>() {
+        let sizes: BTreeSet<usize> = SIZES.into_iter().chain([works]).collect();
+        for size in sizes.into_iter().take(if (at + 1).is_multiple_of(every) { usize::MAX } else { 1 }) {
             let (began, mut seen) = (Instant::now(), Seen::default());
             let outcome = server.run(&stretched(template, size), size <= works, &mut seen).await;
             let (took, waited, megabytes) =

@@ -71,9 +71,8 @@ async fn enumerate(stage: &Stage, pair: &Pair) -> (usize, usize) {
 }
 
 fn main() -> ExitCode {
-    let slice = (0..Operations::read().seeds()).filter(|seed| seed.is_multiple_of(STRIDE));
-    let slice: Vec<u64> = slice.chain(REGRESSIONS).collect();
-    let seeds = harness::Seeds { small: 0..0, large: 0..0, regressions: slice.leak(), twice: &[] };
+    let sample = (0..Operations::read().seeds()).filter(|seed| seed.is_multiple_of(STRIDE)).collect();
+    let seeds = harness::Seeds { sample, regressions: &REGRESSIONS, twice: &[] };
     let runtime = || Builder::new_current_thread().enable_time().start_paused(true).build().expect("a runtime starts");
     harness::main::<Enumeration>(&seeds, runtime)
 }

@@ -13,7 +13,8 @@ use sim::harness;
 use tokio::runtime::Builder;
 
 fn main() -> ExitCode {
-    let seeds = harness::Seeds { small: 1..5, large: 1001..1003, regressions: &[537, 999], twice: &[(1, 3)] };
+    let sample = (1001..1003).chain(1..5).collect();
+    let seeds = harness::Seeds { sample, regressions: &[537, 999], twice: &[(1, 3)] };
     let runtime = || Builder::new_current_thread().enable_time().start_paused(true).build().expect("a runtime starts");
     harness::main::<workloads::SqlWorkloads>(&seeds, runtime)
 }
