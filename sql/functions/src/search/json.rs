@@ -3,6 +3,7 @@
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Datum, Oid,
+    interrupt::poll,
     json_scan::{Kind, as_text, elements, unquote, write_string},
     textsearch::{Document, TsQuery, headline},
 };
@@ -27,6 +28,7 @@ enum Scalar {
 fn pieces(json: &str) -> impl Iterator<Item = (Option<Scalar>, &str)> {
     let mut rest = json;
     std::iter::from_fn(move || {
+        poll();
         rest = rest.trim_start();
         let first = rest.chars().next()?;
         let (length, scalar) = match first {

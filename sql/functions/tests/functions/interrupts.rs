@@ -2,13 +2,17 @@
 
 use std::sync::Arc;
 
+use sharddb_functions::all_functions;
 use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
-    Datum, FormatSettings, Oid, SqlType, case,
+    CastContext, Datum, FormatSettings, Oid, SqlType, case,
+    datetime::Now,
     interrupt::{Interrupt, catching, watched},
     jsonpath::tree::JsonPath,
-    text,
+    text, xml,
 };
+
+use crate::evaluate;
 
 #[derive(Debug)]
 struct Ended;
@@ -28,7 +32,14 @@ fn loops_over_one_long_value_end_with_their_statement() {
         let value = Datum::Bytes(letters.as_bytes().into());
         text::write_text(&value, SqlType::new(Oid::BYTEA), &settings, &mut String::new());
     };
-    let loops: [(&str, &dyn Fn()); 14] = [
+    let read =
+        |oid| text::parse_datum(SqlType::new(oid), &letters, &FormatSettings::default(), Now(0), CastContext::Explicit);
+    let call = |name: &str, types: &[Oid], args: &[Datum]| {
+        let function = all_functions().find(|function| function.name == name && function.args == types);
+        drop((function.expect("the function").eval)(&evaluate::env(), args));
+    };
+    let numbers = [Datum::Json(format!("[{}1]", "1,".repeat(100_000)).into())];
+    let loops: [(&str, &dyn Fn()); 17] = [
         ("lower", &|| drop(case::lower(&accents))),
         ("upper", &|| drop(case::upper(&accents))),
         ("fold", &|| drop(case::fold(&accents))),
@@ -38,6 +49,9 @@ fn loops_over_one_long_value_end_with_their_statement() {
         ("bytea with escapes", &|| written(false)),
         ("bytea from hex", &|| drop(text::parse_bytea(&format!("\\x{letters}")))),
         ("bytea from escapes", &|| drop(text::parse_bytea(&letters))),
+        ("search in json", &|| call("to_tsvector", &[Oid::JSON], &numbers)),
+        ("xpath", &|| drop(xml::find(&letters, "<a/>", &[]))),
+        ("macaddr", &|| drop(read(Oid::MACADDR))),
         ("a word of jsonpath", &|| drop(JsonPath::parse(&letters))),
         ("a string of jsonpath", &|| drop(JsonPath::parse(&format!("\"{letters}")))),
         ("a number of jsonpath", &|| drop(JsonPath::parse(&format!("0.{}e+", "1".repeat(100_000))))),

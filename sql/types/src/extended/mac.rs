@@ -3,7 +3,7 @@
 use sql_error::{SqlError, SqlResult, SqlState};
 
 use super::fixed::fixed_value;
-use crate::text::invalid_input;
+use crate::{interrupt::Polled, text::invalid_input};
 
 /// A value of macaddr.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,9 +43,10 @@ fn write_bytes(bytes: &[u8], out: &mut String) {
 fn parse(text: &str) -> SqlResult<[u8; 6]> {
     let invalid = || invalid_input("macaddr", text);
     let trimmed = text.trim();
-    let separator = trimmed.chars().find(|c| !c.is_ascii_hexdigit());
-    let groups: Vec<&str> = separator.map_or_else(|| vec![trimmed], |separator| trimmed.split(separator).collect());
-    let digits = |group: &&str| !group.is_empty() && group.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let separator = trimmed.chars().polled().find(|c| !c.is_ascii_hexdigit());
+    // A seventh group is one too many, whatever follows it.
+    let groups: Vec<&str> = separator.map_or_else(|| vec![trimmed], |separator| trimmed.splitn(7, separator).collect());
+    let digits = |group: &&str| !group.is_empty() && group.bytes().polled().all(|byte| byte.is_ascii_hexdigit());
     if !groups.iter().all(digits) {
         return Err(invalid());
     }
@@ -79,6 +80,9 @@ fn parse8(text: &str) -> Option<Mac8> {
     let mut separator = None;
     let mut rest = text.trim().as_bytes();
     while let [high, low, tail @ ..] = rest {
+        if bytes.len() == 8 {
+            return None;
+        }
         let digit = |byte: &u8| char::from(*byte).to_digit(16);
         bytes.push((digit(high)? << 4 | digit(low)?) as u8);
         rest = tail;

@@ -4,7 +4,7 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use sxd_xpath::{Context, Factory, Value, XPath};
 
 use super::{polling, read::continues_name, tree::with_tree, write};
-use crate::interrupt::Polled;
+use crate::interrupt::{self, Polled};
 
 /// Prefixes that a path may use, and what they stand for.
 pub type Namespaces<'a> = [(&'a str, &'a str)];
@@ -37,7 +37,7 @@ pub(super) fn compile(path: &str, namespaces: &Namespaces<'_>) -> SqlResult<XPat
     if path.is_empty() {
         return Err(SqlError::new(SqlState::DataException, "empty XPath expression"));
     }
-    if path.chars().filter(|c| !c.is_alphanumeric()).count() > SIGNS_MAX {
+    if path.chars().polled().filter(|c| !c.is_alphanumeric()).count() > SIGNS_MAX {
         return Err(SqlError::new(SqlState::StatementTooComplex, "XPath expression is too complex"));
     }
     let invalid = |detail: String| SqlError::internal("invalid XPath expression").with_detail(detail);
@@ -47,6 +47,8 @@ pub(super) fn compile(path: &str, namespaces: &Namespaces<'_>) -> SqlResult<XPat
         return Err(invalid(format!("Undefined namespace prefix: {prefix}")));
     }
     let build = |path: &str| {
+        // The library's parser has no checkpoints.
+        interrupt::check_now()?;
         let built = Factory::new().build(path).map_err(|error| invalid(error.to_string()))?;
         built.ok_or_else(|| invalid("It is empty.".to_owned()))
     };
@@ -58,7 +60,7 @@ pub(super) fn compile(path: &str, namespaces: &Namespaces<'_>) -> SqlResult<XPat
 /// Prefixes of names in a path: what stands before a single colon outside of quotes.
 fn prefixes(path: &str) -> impl Iterator<Item = &str> {
     let mut quote = None;
-    path.char_indices().filter_map(move |(at, c)| {
+    path.char_indices().polled().filter_map(move |(at, c)| {
         match (quote, c) {
             (None, '"' | '\'') => quote = Some(c),
             (Some(open), _) if open == c => quote = None,
