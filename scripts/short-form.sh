@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2034
 # What scripts/test leaves out without --all; it sources this file. A few tests take most of the time: those that move much data,
-# and those that go through many cases. The short form keeps one of each kind of the former, and a sample of the latter.
+# and those that go through many cases. The short form leaves out many of the former, and takes a sample of the latter.
 
 large_files=(dml/insert_many select/access_paths select/large_inputs extensions/pgcrypto_openpgp)
 for file in "${large_files[@]}"; do

@@ -89,7 +89,7 @@ ERRORS = {
     "a_routine_changes_a_later_row": "27000",
     "a_late_row_fails_the_condition": "22012",
 }
-# Each case loads its table anew, so the short form has one of each kind.
+# Each case loads its table anew, so the short form has only these.
 SAMPLE = ["merge", "update_with_triggers", "new_keys", "a_tree_goes", "a_routine_changes_a_later_row"]
 
 

@@ -11,8 +11,8 @@
 //! * A node that does not answer is passed over only once its [lease](crate::node_lease) has ended. Its holders cannot commit then,
 //!   and it closes the path for all of the shard's strong locks before it takes a lock under its next lease.
 //! * A path reopens only if the shard has said, after the last closing, that the locker has no strong lock.
-//! * After a transfer it reopens only once the locker has ended too. Its request may still be on its way to the shard's queue, and
-//!   later readers would pass it.
+//! * After a transfer it reopens only once the locker has ended too, or its node does not answer. Its request may still be on its way
+//!   to the shard's queue, and later readers would pass it.
 
 use std::{
     collections::{BTreeMap, HashMap},
