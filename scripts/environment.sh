@@ -5,6 +5,9 @@
 # Outside the checkout, so that a fresh clone finds the dependencies compiled.
 export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-$HOME/.cache/sharddb/target}"
 
+# For the compiler's allocator, jemalloc. With transparent huge pages rustc takes about a tenth less processor time.
+export MALLOC_CONF="${MALLOC_CONF-thp:always,metadata_thp:always}"
+
 if [ -z "${ROCKSDB_LIB_DIR:-}${ROCKSDB_COMPILE:-}" ] && command -v micromamba >/dev/null; then
     if ROCKSDB_LIB_DIR=$(scripts/prebuilt-rocksdb); then
         export ROCKSDB_LIB_DIR
