@@ -4,6 +4,9 @@ use sql_error::{SqlError, SqlResult, SqlState};
 
 use crate::interrupt::{self, Polled};
 
+/// Bytes of a string that are scanned between two checkpoints.
+const CHUNK_BYTES: usize = 256;
+
 /// What a piece of JSON text is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
@@ -41,6 +44,26 @@ impl Kind {
     }
 }
 
+/// The length of the string that a text begins with, including its quotes.
+#[inline]
+pub fn string_length(text: &[u8]) -> usize {
+    let mut at = 1;
+    loop {
+        let up_to_checkpoint = &text[..text.len().min(at + CHUNK_BYTES)];
+        while let Some(byte) = up_to_checkpoint.get(at) {
+            match byte {
+                b'"' => return at + 1,
+                b'\\' => at += 2,
+                _ => at += 1,
+            }
+        }
+        if at >= text.len() {
+            return text.len();
+        }
+        interrupt::poll();
+    }
+}
+
 /// Walks over the text of an array or object.
 struct Scanner<'t> {
     text: &'t str,
@@ -69,20 +92,6 @@ impl<'t> Scanner<'t> {
         found
     }
 
-    /// The end of the string that begins here.
-    fn string_end(&self, start: usize) -> usize {
-        let bytes = self.text.as_bytes();
-        let mut at = start + 1;
-        while let Some(byte) = bytes.get(at) {
-            match byte {
-                b'"' => return at + 1,
-                b'\\' => at += 2,
-                _ => at += 1,
-            }
-        }
-        bytes.len()
-    }
-
     /// The value that begins here.
     fn value(&mut self) -> &'t str {
         self.peek();
@@ -92,7 +101,7 @@ impl<'t> Scanner<'t> {
         while let Some(byte) = bytes.get(self.at) {
             match byte {
                 b'"' => {
-                    self.at = self.string_end(self.at);
+                    self.at += string_length(&bytes[self.at..]);
                     if depth == 0 {
                         break;
                     }
@@ -225,5 +234,17 @@ mod tests {
         assert_eq!(member("{\"a\":1,\"a\":2}", "a"), Some("2"));
         assert_eq!(element("[1,2,3]", -1), Some("3"));
         assert_eq!(element("[1,2,3]", -4), None);
+    }
+
+    #[test]
+    fn a_string_ends_alike_wherever_the_checkpoints_fall() {
+        for length in 0..3 * CHUNK_BYTES {
+            for ending in [r#"""#, r#"\"""#, r#"\\""#, r#"é""#] {
+                let string = format!("\"{}{ending}", "a".repeat(length));
+                assert_eq!(string_length(format!("{string}, \"b\"").as_bytes()), string.len(), "{string}");
+            }
+            let unclosed = format!("\"{}\\", "a".repeat(length));
+            assert_eq!(string_length(unclosed.as_bytes()), unclosed.len());
+        }
     }
 }

@@ -4,7 +4,7 @@ use sql_error::{SqlError, SqlResult, SqlState};
 use types::{
     Datum, Oid,
     interrupt::poll,
-    json_scan::{Kind, as_text, elements, unquote, write_string},
+    json_scan::{Kind, as_text, elements, string_length, unquote, write_string},
     textsearch::{Document, TsQuery, headline},
 };
 
@@ -25,7 +25,7 @@ enum Scalar {
 }
 
 /// Splits json into its scalars and the punctuation between them. Blanks are left out.
-fn pieces(json: &str) -> impl Iterator<Item = (Option<Scalar>, &str)> {
+fn tokens(json: &str) -> impl Iterator<Item = (Option<Scalar>, &str)> {
     let mut rest = json;
     std::iter::from_fn(move || {
         poll();
@@ -33,13 +33,7 @@ fn pieces(json: &str) -> impl Iterator<Item = (Option<Scalar>, &str)> {
         let first = rest.chars().next()?;
         let (length, scalar) = match first {
             '"' => {
-                let mut escaped = false;
-                let end = rest[1..].find(|c| {
-                    let ends = c == '"' && !escaped;
-                    escaped = c == '\\' && !escaped;
-                    ends
-                });
-                let length = end.map_or(rest.len(), |end| end + 2);
+                let length = string_length(rest.as_bytes());
                 let is_key = rest[length..].trim_start().starts_with(':');
                 (length, Some(if is_key { Scalar::Key } else { Scalar::String }))
             }
@@ -54,9 +48,9 @@ fn pieces(json: &str) -> impl Iterator<Item = (Option<Scalar>, &str)> {
                 (rest.find(ends).unwrap_or(rest.len()), Some(kind))
             }
         };
-        let (piece, after) = rest.split_at(length);
+        let (token, after) = rest.split_at(length);
         rest = after;
-        Some((scalar, piece))
+        Some((scalar, token))
     })
 }
 
@@ -102,9 +96,9 @@ fn to_vector(env: &EvalContext, args: &[Datum], count: usize) -> SqlResult<Datum
         None => vec![Scalar::String],
     };
     let mut document = Document::new(configuration);
-    for (scalar, piece) in pieces(json) {
+    for (scalar, token) in tokens(json) {
         if scalar.is_some_and(|scalar| wanted.contains(&scalar)) {
-            document.read_apart(&as_text(piece)?.unwrap_or_default())?;
+            document.read_apart(&as_text(token)?.unwrap_or_default())?;
         }
     }
     Ok(Datum::Extended(document.into_vector()?.into()))
@@ -121,13 +115,13 @@ fn to_headline(env: &EvalContext, args: &[Datum], count: usize) -> SqlResult<Dat
     let query = <TsQuery as types::extended::Variant>::of(query).ok_or_else(|| mismatch(args))?;
     let binary = matches!(json, Datum::Jsonb(_));
     let mut out = String::new();
-    for (scalar, piece) in pieces(json_text(json).ok_or_else(|| mismatch(args))?) {
+    for (scalar, token) in tokens(json_text(json).ok_or_else(|| mismatch(args))?) {
         match scalar {
-            Some(Scalar::Key) => write_string(&unquote(piece), &mut out),
-            Some(Scalar::String) => write_string(&headline(&configuration, &unquote(piece), query, options)?, &mut out),
-            _ => out.push_str(piece),
+            Some(Scalar::Key) => write_string(&unquote(token), &mut out),
+            Some(Scalar::String) => write_string(&headline(&configuration, &unquote(token), query, options)?, &mut out),
+            _ => out.push_str(token),
         }
-        if binary && matches!(piece, "," | ":") {
+        if binary && matches!(token, "," | ":") {
             out.push(' ');
         }
     }

@@ -8,6 +8,7 @@ use types::{
     CastContext, Datum, FormatSettings, Oid, SqlType, case,
     datetime::Now,
     interrupt::{Interrupt, catching, watched},
+    json_scan,
     jsonpath::tree::JsonPath,
     text, xml,
 };
@@ -39,7 +40,7 @@ fn loops_over_one_long_value_end_with_their_statement() {
         drop((function.expect("the function").eval)(&evaluate::env(), args));
     };
     let numbers = [Datum::Json(format!("[{}1]", "1,".repeat(100_000)).into())];
-    let loops: [(&str, &dyn Fn()); 17] = [
+    let loops: [(&str, &dyn Fn()); 18] = [
         ("lower", &|| drop(case::lower(&accents))),
         ("upper", &|| drop(case::upper(&accents))),
         ("fold", &|| drop(case::fold(&accents))),
@@ -50,6 +51,7 @@ fn loops_over_one_long_value_end_with_their_statement() {
         ("bytea from hex", &|| drop(text::parse_bytea(&format!("\\x{letters}")))),
         ("bytea from escapes", &|| drop(text::parse_bytea(&letters))),
         ("search in json", &|| call("to_tsvector", &[Oid::JSON], &numbers)),
+        ("a string of json", &|| _ = json_scan::string_length(format!("\"{letters}\"").as_bytes())),
         ("xpath", &|| drop(xml::find(&letters, "<a/>", &[]))),
         ("macaddr", &|| drop(read(Oid::MACADDR))),
         ("a word of jsonpath", &|| drop(JsonPath::parse(&letters))),
