@@ -3,7 +3,7 @@
 use crate::interrupt::Polled;
 
 /// Bytes that are mapped between two checkpoints.
-const PIECE_BYTES: usize = 256;
+const CHUNK_BYTES: usize = 256;
 
 /// One character's other case, where that is one character.
 fn single(mut mapped: impl Iterator<Item = char>, original: char) -> char {
@@ -24,12 +24,12 @@ pub fn lower_char(c: char) -> char {
     c.to_lowercase().next().unwrap_or(c)
 }
 
-/// A text in pieces of whole characters, with a checkpoint before each.
-fn pieces(mut text: &str) -> impl Iterator<Item = &str> {
+/// A text in chunks of whole characters, with a checkpoint before each.
+fn chunks(mut text: &str) -> impl Iterator<Item = &str> {
     let next = move || {
-        let piece;
-        (piece, text) = text.split_at(text.floor_char_boundary(PIECE_BYTES));
-        (!piece.is_empty()).then_some(piece)
+        let chunk;
+        (chunk, text) = text.split_at(text.floor_char_boundary(CHUNK_BYTES));
+        (!chunk.is_empty()).then_some(chunk)
     };
     std::iter::from_fn(next).polled()
 }
@@ -37,13 +37,13 @@ fn pieces(mut text: &str) -> impl Iterator<Item = &str> {
 /// Maps each character. `ascii` does the same as `each` for many ASCII characters at once.
 fn mapped(text: &str, ascii: impl Fn(&mut str), each: impl Fn(char) -> char) -> String {
     let mut out = String::with_capacity(text.len());
-    for piece in pieces(text) {
-        if piece.is_ascii() {
+    for chunk in chunks(text) {
+        if chunk.is_ascii() {
             let start = out.len();
-            out.push_str(piece);
+            out.push_str(chunk);
             ascii(&mut out[start..]);
         } else {
-            out.extend(piece.chars().map(&each));
+            out.extend(chunk.chars().map(&each));
         }
     }
     out
@@ -73,5 +73,5 @@ pub fn fold(text: &str) -> String {
 /// Its full folding, in which a character may become several. What it becomes does not depend on its neighbors.
 pub fn fold_fully(text: &str) -> String {
     let mapper = icu_casemap::CaseMapper::new();
-    pieces(text).map(|piece| mapper.fold_string(piece)).collect()
+    chunks(text).map(|chunk| mapper.fold_string(chunk)).collect()
 }
