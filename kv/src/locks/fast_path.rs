@@ -65,6 +65,15 @@ struct Closings {
     is_at_shard: bool,
 }
 
+/// What a node knows of a strong locker when it closes the path.
+#[derive(Clone, Copy)]
+struct Locker {
+    /// It runs at another node, or may.
+    is_foreign: bool,
+    /// The shard knows of its lock.
+    is_at_shard: bool,
+}
+
 #[derive(Default)]
 struct Holder {
     /// In the order in which they were taken.
@@ -238,7 +247,8 @@ impl Client {
 
     /// Answers the conflicting locks that it has not brought to the shard.
     async fn close_fast_path(&self, close: &kv::CloseFastPath) -> Result<Vec<kv::HeldLock>> {
-        let found = self.close_for(&close.locks, close.node != self.node(), close.is_granted);
+        let locker = Locker { is_foreign: close.node != self.node(), is_at_shard: close.is_granted };
+        let found = self.close_for(&close.locks, locker);
         if close.is_granted {
             return Ok(found);
         }
@@ -252,7 +262,7 @@ impl Client {
     }
 
     /// Closes the path for the locks of one transaction. One that runs here reopens it by itself.
-    fn close_for(&self, locks: &[kv::HeldLock], is_foreign: bool, is_at_shard: bool) -> Vec<kv::HeldLock> {
+    fn close_for(&self, locks: &[kv::HeldLock], Locker { is_foreign, is_at_shard }: Locker) -> Vec<kv::HeldLock> {
         let Some(locker) = locks.first().map(|lock| TxnId(lock.txn)) else { return Vec::new() };
         let mut wanted: BTreeMap<LockedObject, ObjectModes> = BTreeMap::new();
         for (object, modes) in
@@ -271,7 +281,8 @@ impl Client {
     pub(crate) async fn learn_strong_locks(&self) -> Result<()> {
         let mut locks = self.strong_locks(TxnId::default()).await?;
         locks.sort_by_key(|lock| lock.txn);
-        locks.chunk_by(|a, b| a.txn == b.txn).for_each(|of_one| drop(self.close_for(of_one, true, true)));
+        let locker = Locker { is_foreign: true, is_at_shard: true };
+        locks.chunk_by(|a, b| a.txn == b.txn).for_each(|of_one| drop(self.close_for(of_one, locker)));
         Ok(())
     }
 
