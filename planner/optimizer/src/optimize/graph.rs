@@ -89,11 +89,7 @@ pub fn take_apart(rel: Rel) -> JoinParts {
             left.conditions.extend(right.conditions.into_iter().map(shift));
             left.outputs.extend(right.outputs.into_iter().map(shift));
             left.width += right.width;
-            for mut condition in on {
-                substitute(&mut condition, &left.outputs);
-                left.conditions.push(condition);
-            }
-            left
+            left.filter(on)
         }
         Node::Join { kind: kind @ (Join::Semi | Join::Anti), left, right, on } => {
             match narrowable(&left, &right, &on) {
@@ -102,20 +98,9 @@ pub fn take_apart(rel: Rel) -> JoinParts {
             }
         }
         Node::Filter { input, conditions } if !conditions.iter().any(is_volatile) => {
-            let mut parts = take_apart(*input);
-            for mut condition in conditions {
-                substitute(&mut condition, &parts.outputs);
-                parts.conditions.push(condition);
-            }
-            parts
+            take_apart(*input).filter(conditions)
         }
-        Node::Project { input, exprs } if !exprs.iter().any(is_volatile) => {
-            let mut parts = take_apart(*input);
-            let mut outputs = exprs;
-            outputs.iter_mut().for_each(|expr| substitute(expr, &parts.outputs));
-            parts.outputs = outputs;
-            parts
-        }
+        Node::Project { input, exprs } if !exprs.iter().any(is_volatile) => take_apart(*input).project(exprs),
         node => JoinParts::of_input(Rel::new(node, columns)),
     }
 }
@@ -124,14 +109,46 @@ impl JoinParts {
     fn of_input(rel: Rel) -> Self {
         Self { outputs: rel.all_columns(), width: rel.arity(), conditions: Vec::new(), inputs: vec![rel] }
     }
+
+    fn filter(mut self, conditions: Vec<Expr>) -> Self {
+        for mut condition in conditions {
+            substitute(&mut condition, &self.outputs);
+            self.conditions.push(condition);
+        }
+        self
+    }
+
+    fn project(self, mut exprs: Vec<Expr>) -> Self {
+        exprs.iter_mut().for_each(|expr| substitute(expr, &self.outputs));
+        Self { outputs: exprs, ..self }
+    }
 }
 
 /// The parts of a semi or anti join's left side and the input at which the join belongs, if that side is a join tree. The side is
 /// taken apart once: twice would be exponential in a chain of such joins.
 fn narrowable(left: &Rel, right: &Rel, on: &[Expr]) -> Option<(JoinParts, usize)> {
-    let parts = has_inner_join(left).then(|| take_apart(left.clone())).filter(|parts| parts.inputs.len() > 1)?;
+    let parts = has_inner_join(left).then(|| left.clone()).and_then(try_take_apart)?;
     let number = narrowed_input(&parts, right, on)?;
     Some((parts, number))
+}
+
+/// As [`take_apart`], or `None` if that gives a single input. Since it need not put anything back together, a chain of semi joins
+/// is not copied for each of them.
+fn try_take_apart(Rel { node, columns }: Rel) -> Option<JoinParts> {
+    match node {
+        Node::Join { kind: kind @ (Join::Semi | Join::Anti), left, right, on } => {
+            let parts = try_take_apart(*left)?;
+            let number = narrowed_input(&parts, &right, &on)?;
+            Some(narrow_input(kind, parts, number, *right, on))
+        }
+        Node::Filter { input, conditions } if !conditions.iter().any(is_volatile) => {
+            Some(try_take_apart(*input)?.filter(conditions))
+        }
+        Node::Project { input, exprs } if !exprs.iter().any(is_volatile) => {
+            Some(try_take_apart(*input)?.project(exprs))
+        }
+        node => Some(take_apart(Rel::new(node, columns))).filter(|parts| parts.inputs.len() > 1),
+    }
 }
 
 fn has_inner_join(rel: &Rel) -> bool {
