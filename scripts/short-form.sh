@@ -18,6 +18,7 @@ done
 left_out+=("on eight shards, the corpus's ${unsharded[*]}")
 
 nextest_profile=short
+export NEXTEST_TEST_THREADS=$((2 * $(nproc)))
 left_out+=("the Rust tests that .config/nextest.toml names")
 
 export SHARDDB_STRETCH_EVERY=8
