@@ -124,8 +124,8 @@ impl JoinParts {
     }
 }
 
-/// The parts of a semi or anti join's left side and the input at which the join belongs, if that side is a join tree. The side is
-/// taken apart once: twice would be exponential in a chain of such joins.
+/// The parts of a semi or anti join's left side and the input at which the join belongs, if that side is a join tree. A copy of the
+/// side is taken apart, since the join stays as it is if it belongs at no input.
 fn narrowable(left: &Rel, right: &Rel, on: &[Expr]) -> Option<(JoinParts, usize)> {
     let parts = has_inner_join(left).then(|| left.clone()).and_then(try_take_apart)?;
     let number = narrowed_input(&parts, right, on)?;
