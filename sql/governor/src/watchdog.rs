@@ -15,11 +15,13 @@
 
 use std::{
     io,
+    pin::pin,
     sync::{
         Arc, OnceLock,
         atomic::{AtomicBool, AtomicU32, Ordering},
         mpsc,
     },
+    task::{Context, Wake, Waker},
     thread::{self, JoinHandle},
     time::{Duration, Instant},
 };
@@ -154,8 +156,14 @@ impl Reserve {
 
 /// Blocks this worker until it is released, but only if the others take over all tasks that wait for it.
 ///
-/// No other worker can steal the task in its LIFO slot, which would so never run. And they steal from its queue only when they have nothing else.
+/// A worker has tasks in three places. Those that have yielded on it are woken only by itself, no other worker can steal the one in its
+/// LIFO slot, and they steal from its queue only when they have nothing else.
 fn block_worker(has_worker: &AtomicBool, released: &mpsc::Receiver<()>) {
+    // This moves the tasks that have yielded to the queue. It also offers the worker to another thread, which is seldom quick enough.
+    tokio::task::block_in_place(|| {});
+    if !is_on_worker() {
+        return;
+    }
     let (last_of_queue, is_stolen) = mpsc::channel();
     // Each new task takes the slot, and moves the one that was there to the end of the queue.
     tokio::spawn(async move { last_of_queue.send(()) });
@@ -164,6 +172,20 @@ fn block_worker(has_worker: &AtomicBool, released: &mpsc::Receiver<()>) {
         has_worker.store(true, Ordering::SeqCst);
         let _dropped = released.recv();
     }
+}
+
+/// Whether this thread runs a worker. Only a worker defers the wake-up of what yields.
+fn is_on_worker() -> bool {
+    #[derive(Default)]
+    struct Woken(AtomicBool);
+    impl Wake for Woken {
+        fn wake(self: Arc<Self>) {
+            self.0.store(true, Ordering::Relaxed);
+        }
+    }
+    let woken = Arc::<Woken>::default();
+    let yielded = pin!(tokio::task::yield_now()).poll(&mut Context::from_waker(&Waker::from(Arc::clone(&woken))));
+    yielded.is_pending() && !woken.0.load(Ordering::Relaxed)
 }
 
 /// An empty task. It also wakes an idle worker: only one waits for sockets and timers, and it runs what they wake itself. If that
@@ -250,6 +272,8 @@ impl WorkerGuard {
 mod tests {
     use std::collections::BTreeSet;
 
+    use futures::FutureExt;
+
     use super::*;
     use crate::{Meter, scope};
 
@@ -302,13 +326,38 @@ mod tests {
                 tokio::runtime::Builder::new_multi_thread().worker_threads(workers).build().expect("a runtime");
             let ((_release, released), (ran, have_run)) = (mpsc::channel(), mpsc::channel());
             runtime.spawn(async move {
-                for (number, ran) in std::iter::repeat_n(ran, 3).enumerate() {
+                for (number, ran) in std::iter::repeat_n(ran.clone(), 3).enumerate() {
                     tokio::spawn(async move { ran.send(number) });
                 }
+                let yielder = Waker::from(Arc::new(Yielder(ran, 3)));
+                assert!(Box::pin(tokio::task::yield_now()).poll_unpin(&mut Context::from_waker(&yielder)).is_pending());
                 block_worker(&AtomicBool::new(false), &released);
             });
-            let numbers = std::iter::from_fn(|| have_run.recv_timeout(Duration::from_secs(60)).ok());
-            assert_eq!(numbers.collect::<BTreeSet<_>>(), [0, 1, 2].into(), "with {workers} workers");
+            let numbers = std::iter::from_fn(|| have_run.recv_timeout(Duration::from_secs(60)).ok()).take(4);
+            assert_eq!(numbers.collect::<BTreeSet<_>>(), [0, 1, 2, 3].into(), "with {workers} workers");
         }
+    }
+
+    /// Stands for a task that has yielded, and sends its number when it is woken.
+    struct Yielder(mpsc::Sender<usize>, usize);
+
+    impl Wake for Yielder {
+        fn wake(self: Arc<Self>) {
+            let _ended = self.0.send(self.1);
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn a_thread_whose_worker_was_taken_over_is_no_reserve() {
+        let taken_over = tokio::spawn(async {
+            assert!(is_on_worker());
+            while is_on_worker() {
+                crate::handover::hand_over();
+            }
+            let (has_worker, (_, released)) = (AtomicBool::new(false), mpsc::channel());
+            block_worker(&has_worker, &released);
+            has_worker.into_inner()
+        });
+        assert!(!taken_over.await.expect("no panic"));
     }
 }
