@@ -60,6 +60,8 @@ class Run:
         self.faults, self.faults_begun = faults, 0
         # The table of each actor that keeps a transaction open. Faults and writers are drawn to these.
         self.open_tables: dict[str, str] = {}
+        # The statement of each session that waits for an answer, and when it was sent.
+        self.unanswered: dict[Session, tuple[float, str]] = {}
         self._counts: Counter[tuple[str, str]] = Counter()
         self._lock = threading.Lock()
         self._history = (folder / "history.log").open("w", buffering=1)
@@ -128,15 +130,20 @@ class Session:
         self._connection: psycopg.Connection | None = None
         self._node = ""
 
+    def __str__(self) -> str:
+        return f"{self._name} at {self._node}"
+
     @contextmanager
     def _statement(self, text: str, refusals: Collection[str]) -> Iterator[psycopg.Connection]:
         began, result = time.monotonic(), "ok"
         try:
+            self._run.unanswered[self] = began, text
             yield self._connect()
         except psycopg.Error as error:
             result = f"{error.sqlstate} {' '.join(str(error).split()):.300}"
             raise self._judge(error, refusals, f"{result}, from {text:.300}") from None
         finally:
+            self._run.unanswered.pop(self, None)
             self._run.record(self._name, f"{self._node} {time.monotonic() - began:.3f}s {text:.500} => {result}")
 
     def _connect(self) -> psycopg.Connection:

@@ -33,6 +33,7 @@ from tables import (
     TABLES,
     WRITERS,
 )
+from unanswered import describe
 from writers import Loader, Writer
 
 GROUPS = ["transactions", "rows", "migrations", "DDL", "loads", "backups", "faults", "events", "errors", "checks"]
@@ -192,6 +193,6 @@ def supervise(run: Run, actors: list[Actor], seconds: float) -> None:
         run.ending.set()
     wait_while(lambda: any(actor.is_alive() for actor in actors), 2 * PATIENCE_SECONDS)
     if stuck := [actor.name for actor in actors if actor.is_alive()]:
-        raise Finding(f"these still wait for an answer: {stuck}")
+        raise Finding(f"these still wait for an answer: {stuck}\n{describe(run)}")
     if missing := lacking():
         raise Finding(f"the workload made too little progress in: {missing}")
