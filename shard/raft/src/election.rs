@@ -7,7 +7,8 @@
 //!
 //! # Elections
 //! A replica asks first whether it would be elected; so one that is cut off or behind disturbs nobody. The voters of a group
-//! begin one after the other, in an order that differs from group to group.
+//! begin one after the other, in an order that differs from group to group. One that has voted for another leaves it time to win, also if
+//! its own campaign was under way: a second election would depose the winner, and void what a leader has left to it.
 
 use std::{
     collections::BTreeSet,
@@ -34,7 +35,7 @@ const TURN: Duration = Duration::from_millis(150);
 /// Chance is added up to this, so that two nodes do not stay in step.
 const JITTER: Duration = Duration::from_millis(40);
 /// Until an election that came to nothing is tried again.
-const AGAIN: Duration = Duration::from_millis(500);
+pub(crate) const AGAIN: Duration = Duration::from_millis(500);
 /// How long the others have to say whether they would vote.
 const PRE_VOTE_WAIT: Duration = Duration::from_millis(300);
 /// Between attempts of a leader to collect acceptance for its lease.

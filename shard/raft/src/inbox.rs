@@ -21,9 +21,10 @@ use proto::raft::{
 use tokio::sync::mpsc;
 
 use crate::{
-    election::{Candidate, View, campaign, gate, view, would_pass},
+    election::{AGAIN, Candidate, View, campaign, gate, view, would_pass},
     replica::Replica,
     snapshot,
+    support::ns,
     types::{RaftVote, decode_id, encode_id, invalid},
     wire,
 };
@@ -56,11 +57,13 @@ pub(crate) struct Inbox {
     appends: FuturesUnordered<Appended>,
     /// Term and generation of the newest append.
     newest: (u64, u64),
+    /// The vote that was given last, and until when its candidate has the election to itself.
+    granted: Option<(RaftVote, u64)>,
 }
 
 impl Inbox {
     pub(crate) fn new(replica: Arc<Replica>, jobs: mpsc::Receiver<Job>) -> Self {
-        Self { replica, jobs, appends: FuturesUnordered::new(), newest: (0, 0) }
+        Self { replica, jobs, appends: FuturesUnordered::new(), newest: (0, 0), granted: None }
     }
 
     /// Runs until the group is stopped.
@@ -172,6 +175,7 @@ impl Inbox {
         let answer = replica.raft.vote(wire::read_vote_request(request, view.vote)?).await.map_err(io::Error::other)?;
         if answer.vote_granted {
             // Whoever is elected gets time to say so.
+            self.granted = Some((answer.vote, replica.host().support.now_ns() + ns(AGAIN)));
             replica.postpone_campaign();
         } else if answer.vote == view.vote {
             match view.leads(replica.node()) {
@@ -201,7 +205,9 @@ impl Inbox {
         let view = view(replica).await?;
         let term = view.vote.leader_id.term + 1;
         let candidate = Candidate { node: replica.node(), term, last: view.last, transfer, newest: self.newest };
-        if view.leads(replica.node()) || !view.votes || !gate(replica, &view, &candidate) {
+        let now_ns = replica.host().support.now_ns();
+        let awaits_winner = self.granted.is_some_and(|(vote, until_ns)| vote == view.vote && now_ns < until_ns);
+        if awaits_winner || view.leads(replica.node()) || !view.votes || !gate(replica, &view, &candidate) {
             return Ok(false);
         }
         if transfer.is_none() && view.vote.committed {

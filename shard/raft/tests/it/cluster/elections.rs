@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use proto::raft::{LogId, Message, Vote, VoteRequest, message::Body};
 use sharddb_raft::{Error, log::GroupId};
 use tokio::time::{Instant, sleep};
 
@@ -193,5 +194,28 @@ fn two_hundred_groups_fail_over_together() {
         assert!(failed.elapsed() < Duration::from_secs(3), "{:?} without a leader", failed.elapsed());
         let second = (1..=200).filter(|id| cluster.leader(GroupId(*id)) == Some(2)).count();
         assert!((50..=150).contains(&second), "node 2 leads {second} of 200 groups");
+    });
+}
+
+#[test]
+fn a_voter_does_not_go_on_with_its_own_campaign() {
+    simulate(|| async {
+        let mut cluster = Cluster::with_group(3, 1).await;
+        cluster.propose(GROUP, "command 1").await;
+        cluster.agreed(GROUP, &[1, 2, 3]).await;
+        let (term, index) = (cluster.group(1, GROUP).term(), cluster.group(1, GROUP).applied());
+        cluster.crash(1).await;
+        cluster.network.misbehave(0, Duration::from_millis(100));
+        cluster.until("a campaign begins", || cluster.network.sent().contains_key("pre-vote")).await;
+
+        let vote = Some(Vote { term: term + 1, node: 1, committed: false });
+        let request = VoteRequest { vote, last: Some(LogId { term, node: 1, index }), transfer: None };
+        for voter in [2, 3] {
+            cluster.host(voter).receive(1, Message { group: GROUP.0, id: 1, body: Some(Body::Vote(request)) });
+        }
+        sleep(Duration::from_millis(400)).await;
+        assert_eq!([2, 3].map(|voter| cluster.group(voter, GROUP).term()), [term + 1; 2]);
+        // The candidate never wins, so they do not wait for it for long.
+        cluster.leader_besides(GROUP, &[1]).await;
     });
 }
