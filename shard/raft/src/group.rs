@@ -61,6 +61,7 @@ impl Group {
             jobs,
             incoming,
             transfer_payload,
+            submissions: Default::default(),
             tasks,
             asked_ns,
             due_ns,
@@ -104,12 +105,14 @@ impl Group {
         if let Some(failure) = self.failure() {
             return Err(failure.into());
         }
+        let submission = self.replica.submissions.begin();
         self.check_lease()?;
         let leader = Leader { term, node_id: self.replica.node() };
         let (responder, outcome) = ProgressResponder::complete_only();
         if let Err(error) = self.raft().write(Command(command)).with_leader(leader).responder(responder).await {
             return Err(self.unknown(&error.to_string()));
         }
+        drop(submission);
         let wait = telemetry::round_trips::Wait::begin();
         let outcome = outcome.await;
         if !self.replica.standing.alone.load(Ordering::Acquire) {

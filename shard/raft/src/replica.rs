@@ -26,6 +26,7 @@ use crate::{
     snapshot::Incoming,
     stall::StallWatch,
     state_machine::Driver,
+    transfer::Submissions,
     types::{Members, Types},
 };
 
@@ -74,6 +75,7 @@ pub(crate) struct Replica {
     pub(crate) incoming: Mutex<Option<Incoming>>,
     /// What a leader left to this replica, and in which term.
     pub(crate) transfer_payload: Mutex<Option<(u64, u64, Bytes)>>,
+    pub(crate) submissions: Submissions,
     pub(crate) tasks: Mutex<Vec<AbortHandle>>,
     /// When it last asked whether the leader still leads.
     pub(crate) asked_ns: AtomicU64,

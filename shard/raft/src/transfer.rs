@@ -7,7 +7,10 @@
 //! The leader may leave something to its successor (a payload) that is not in the log. It counts only if the successor's term begins
 //! right after the entry that was the last one then. So a leader that goes on after a failed attempt voids it by committing an entry.
 
-use std::time::Duration;
+use std::{
+    sync::atomic::{AtomicUsize, Ordering},
+    time::Duration,
+};
 
 use bytes::Bytes;
 use openraft::async_runtime::watch::WatchReceiver;
@@ -37,6 +40,32 @@ const ACCEPT_WAIT: Duration = Duration::from_millis(500);
 pub const PAYLOAD_BYTES_MAX: usize = 4 << 20;
 /// How long the election may take.
 const ELECTION_WAIT: Duration = Duration::from_millis(1500);
+
+/// Counts the proposals between their check of the lease and openraft. Their tasks may be held up there for any time.
+#[derive(Default)]
+pub(crate) struct Submissions(AtomicUsize);
+
+/// One of them, until it is dropped.
+pub(crate) struct Submission<'s>(&'s Submissions);
+
+impl Submissions {
+    /// Before the lease is checked.
+    pub(crate) fn begin(&self) -> Submission<'_> {
+        self.0.fetch_add(1, Ordering::AcqRel);
+        Submission(self)
+    }
+
+    /// Not a plain load: whoever begins afterwards must see that the lease was ended before.
+    fn is_empty(&self) -> bool {
+        self.0.fetch_add(0, Ordering::AcqRel) == 0
+    }
+}
+
+impl Drop for Submission<'_> {
+    fn drop(&mut self) {
+        self.0.0.fetch_sub(1, Ordering::AcqRel);
+    }
+}
 
 impl Group {
     /// Hands the lead to another voter, and returns once this replica knows it as leader. This replica stops serving for as
@@ -107,13 +136,14 @@ impl Group {
     }
 
     /// Waits until none is missing there, and answers the last. This replica serves no more, but what was proposed before may
-    /// be on its way to the log: whoever lacks an entry that others have is not elected. So openraft is asked, which has taken
-    /// in by then whatever was proposed.
+    /// be on its way to the log: whoever lacks an entry that others have is not elected. So openraft is asked, once it has been
+    /// handed whatever was proposed.
     async fn await_last_entry(&self, to: u64) -> Result<Option<EntryId>, Error> {
         let deadline = Instant::now() + LAST_WAIT;
         loop {
+            let has_all = self.replica().submissions.is_empty();
             let last = view(self.replica()).await.map_err(stopped)?.last;
-            if last.map_or(0, |id| id.index) <= self.matched(to) {
+            if has_all && last.map_or(0, |id| id.index) <= self.matched(to) {
                 return Ok(last);
             }
             self.wait_for(to, deadline).await?;

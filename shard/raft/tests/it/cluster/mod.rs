@@ -10,6 +10,7 @@ mod network;
 mod retention;
 mod slow_disks;
 mod snapshots;
+mod transfers;
 
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
