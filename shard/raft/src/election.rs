@@ -34,7 +34,7 @@ use crate::{
 const TURN: Duration = Duration::from_millis(150);
 /// Chance is added up to this, so that two nodes do not stay in step.
 const JITTER: Duration = Duration::from_millis(40);
-/// Until an election that came to nothing is tried again.
+/// Until an election that came to nothing is tried again, by its candidate or by one who has voted in it.
 pub(crate) const AGAIN: Duration = Duration::from_millis(500);
 /// How long the others have to say whether they would vote.
 const PRE_VOTE_WAIT: Duration = Duration::from_millis(300);

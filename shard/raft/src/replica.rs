@@ -75,6 +75,7 @@ pub(crate) struct Replica {
     pub(crate) incoming: Mutex<Option<Incoming>>,
     /// What a leader left to this replica, and in which term.
     pub(crate) transfer_payload: Mutex<Option<(u64, u64, Bytes)>>,
+    /// Proposals that have not reached openraft yet, which a handover waits for.
     pub(crate) submissions: Submissions,
     pub(crate) tasks: Mutex<Vec<AbortHandle>>,
     /// When it last asked whether the leader still leads.
